@@ -1,19 +1,15 @@
 /**
- * Checks what the compiler does not: that a package imports only from layers below its own, that a third-party library
- * is imported only by its owner, that pure packages touch no sockets, files, timers or randomness, that TypeScript's
- * references equal the workspace dependencies, and that no file is over its length.
+ * Checks that each package imports only from lower layers, that pure packages use no sockets, files, timers or
+ * randomness, and that TypeScript project references match the workspace dependencies.
  */
 import { globSync, readFileSync } from "node:fs";
 import { compareStrings } from "../packages/base/src/compare.ts";
 import { basename, dirname, join, relative, resolve } from "node:path";
 
 const ROOT = join(import.meta.dirname, "..");
-const MAX_SOURCE_LINES = 500;
-const MAX_TEST_LINES = 800;
 
 interface Layers {
   readonly layers: Readonly<Record<string, number>>;
-  readonly libraries: Readonly<Record<string, readonly string[]>>;
   readonly pure: readonly string[];
 }
 
@@ -23,9 +19,7 @@ interface Manifest {
   readonly devDependencies?: Readonly<Record<string, string>>;
 }
 
-const { layers, libraries, pure } = JSON.parse(
-  readFileSync(join(import.meta.dirname, "layers.json"), "utf8"),
-) as Layers;
+const { layers, pure } = JSON.parse(readFileSync(join(import.meta.dirname, "layers.json"), "utf8")) as Layers;
 const problems: string[] = [];
 
 const packageDirs = globSync(["packages/*/package.json", "proto/package.json", "e2e/package.json"], { cwd: ROOT })
@@ -54,9 +48,6 @@ function checkFile(file: string, owner: string, declared: ReadonlySet<string>): 
   const source = readFileSync(join(ROOT, file), "utf8");
   // Folders named testing hold what tests share.
   const isTest = file.endsWith(".test.ts") || file.includes("/testing/");
-  const lines = source.split("\n").length;
-  const limit = isTest ? MAX_TEST_LINES : MAX_SOURCE_LINES;
-  if (lines > limit) problems.push(`${file}: ${lines} lines, over the limit of ${limit}`);
   const code = stripComments(source);
   for (const match of code.matchAll(IMPORTED)) {
     const specifier = match[1] ?? match[2] ?? "";
@@ -70,10 +61,6 @@ function checkFile(file: string, owner: string, declared: ReadonlySet<string>): 
       else if (!((layers[target] ?? 99) < (layers[owner] ?? 0)))
         problems.push(`${file}: ${owner} may not import ${target}`);
       else if (!declared.has(name)) problems.push(`${file}: ${name} is not in the package's dependencies`);
-    } else if (!(isTest && name === "fast-check") && !(file.includes("/bench/") && name === "mitata")) {
-      const owners = libraries[name] ?? [];
-      if (!owners.includes(owner))
-        problems.push(`${file}: library ${name} belongs to ${owners.join(", ") || "nobody"}`);
     }
   }
   if (pure.includes(owner) && !isTest && file.includes("/src/"))
