@@ -8,6 +8,12 @@ export type { EndpointReport, HostReport, StagedChange, StagedConnections, TierR
 export type { DataplaneEvents, DataplaneHandle, DataplaneWorkerOptions, InspectableDataplane } from "./handle.ts";
 export type { Kernel, RouteAccess, Sysctls } from "./kernel/kernel.ts";
 export { createDataplane, type DataplaneOptions } from "./loop/dataplane.ts";
+export {
+  NOT_ASSESSED,
+  PROTECTION_PROBLEM_KINDS,
+  type Protection,
+  type ProtectionProblem,
+} from "./protection/protection.ts";
 export { PacketJudge } from "./recheck/judge-packet.ts";
 export type { JudgedPacket } from "./recheck/judged-packet.ts";
 export { renderRuleset } from "./render/render-ruleset.ts";

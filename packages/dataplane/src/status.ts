@@ -1,4 +1,5 @@
 import type { WorkloadEndpointID } from "@bulrush/proto";
+import type { Protection } from "./protection/protection.ts";
 
 /**
  * What the dataplane says of itself, sent whenever it changes (at most once per pass of the loop) and every 10 s as a
@@ -15,6 +16,8 @@ export interface DataplaneStatus {
   readonly reason: string;
   /** True once the rules and sets of the first apply are in the kernel, for as long as the loop runs. */
   readonly ready: boolean;
+  /** As of the last apply. Always sent before the `onApplied` of that apply. */
+  readonly protection: Protection;
   readonly counters: DataplaneCounters;
 }
 

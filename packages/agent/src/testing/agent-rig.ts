@@ -75,8 +75,19 @@ class FakeDataplane {
     });
   }
 
-  status(phase: DataplaneStatus["phase"], reason: string, counters: Partial<DataplaneCounters> = {}): void {
-    this.events?.onStatus?.({ phase, reason, ready: phase === "in-sync", counters: { ...COUNTERS, ...counters } });
+  status(
+    phase: DataplaneStatus["phase"],
+    reason: string,
+    counters: Partial<DataplaneCounters> = {},
+    protection: DataplaneStatus["protection"] = { workloads: 0, problems: [] },
+  ): void {
+    this.events?.onStatus?.({
+      phase,
+      reason,
+      ready: phase === "in-sync",
+      protection,
+      counters: { ...COUNTERS, ...counters },
+    });
   }
 }
 

@@ -7,8 +7,10 @@ import type { DataplaneEvents, InspectableDataplane } from "../handle.ts";
 import type { Kernel } from "../kernel/kernel.ts";
 import { readableMessage } from "../input/readable-message.ts";
 import { Interfaces } from "../manager/interfaces.ts";
+import { NOT_ASSESSED } from "../protection/protection.ts";
 import type { RoutesResult } from "../route/routes-manager.ts";
 import type { DataplaneStatus } from "../status.ts";
+import { assessProtection } from "./assess-protection.ts";
 import type { HostState } from "./host-state.ts";
 import { startRefreshTimer } from "./refresh-timer.ts";
 import { RecentFailures } from "./recent-failures.ts";
@@ -84,6 +86,7 @@ class DataplaneLoop implements InspectableDataplane {
   #wakeAgain = false;
   #stopped = false;
   #lastStatus = "";
+  #protection = NOT_ASSESSED;
 
   constructor(options: DataplaneOptions) {
     this.#options = options;
@@ -190,8 +193,9 @@ class DataplaneLoop implements InspectableDataplane {
         if (waitMs > 0) this.#wakeIn("throttle", waitMs);
         else await this.#apply(this.#running);
       }
-      this.#tellApplied();
+      // Status first: an acknowledgment must not overtake the problems of the same apply.
       this.#tellStatus(false);
+      this.#tellApplied();
       this.#answerInspections();
     } catch (error) {
       // Nothing is dead that was told to stop.
@@ -255,7 +259,8 @@ class DataplaneLoop implements InspectableDataplane {
     return running;
   }
 
-  async #apply({ drift, leftovers, programmer, recheck, state }: Running): Promise<void> {
+  async #apply(running: Running): Promise<void> {
+    const { drift, leftovers, programmer, recheck, state } = running;
     const { events, kernel } = this.#options;
     const startMs = this.#clock.monotonicMs();
     this.#dirty = false;
@@ -279,6 +284,7 @@ class DataplaneLoop implements InspectableDataplane {
     this.#sysctlsStep(state.sysctls, failures);
     drift.settle();
     leftovers.run();
+    this.#protection = assessProtection(running);
     this.#counters.applies++;
     this.#counters.lastApplyMs = this.#clock.monotonicMs() - startMs;
     for (const message of state.messages()) events.onMessage?.(message);
@@ -380,6 +386,7 @@ class DataplaneLoop implements InspectableDataplane {
     return {
       ...this.#phase(),
       ready: this.#counters.applies > 0 && !this.#stopped,
+      protection: this.#protection,
       counters: statusCounters(this.#counters, this.#drift, this.#running),
     };
   }

@@ -1,0 +1,28 @@
+/** Every kind of {@link ProtectionProblem}. These are also the `kind` label values of the agent's metric. */
+export const PROTECTION_PROBLEM_KINDS = [
+  "UnprotectedPod",
+  "TunnelUnavailable",
+  "ForwardingBlocked",
+  "UnsupportedProxyMode",
+] as const;
+
+/** A condition on this node that leaves pod traffic unprotected or cut off. `kind` and `subject` identify it. */
+export interface ProtectionProblem {
+  readonly kind: (typeof PROTECTION_PROBLEM_KINDS)[number];
+  /** `namespace/name` for a pod; otherwise the name of the device or chain. */
+  readonly subject: string;
+  /** What is wrong: a sentence that names the subject, without a final period. */
+  readonly message: string;
+  /** What the operator should do: an imperative sentence, without a final period. */
+  readonly remedy: string;
+}
+
+/** Whether policy takes effect on this node. Any problem makes the agent unready. */
+export interface Protection {
+  /** Number of running local pods, protected or not. */
+  readonly workloads: number;
+  readonly problems: readonly ProtectionProblem[];
+}
+
+/** The value before the first apply. */
+export const NOT_ASSESSED: Protection = { workloads: 0, problems: [] };
