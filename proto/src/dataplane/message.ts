@@ -255,6 +255,8 @@ export interface HostMetadataUpdate {
   /** As text; "" for the cluster's default. */
   readonly asnumber: string;
   readonly labels: ReadonlyMap<string, string>;
+  /** Canonical CIDRs from the Kubernetes Node's `spec.podCIDRs`. Absent if the Node has none. */
+  readonly pod_cidrs?: readonly string[];
 }
 
 /** The node is gone, or nothing is to be told of it any more. */

@@ -1,4 +1,4 @@
-import { cidrOf, formatCidr, parseAddress, parseCidr } from "@bulrush/ip";
+import { canonicalCidr, cidrOf, formatCidr, parseAddress, parseCidr } from "@bulrush/ip";
 import type { NodeBgpSpec, NodeResource } from "@bulrush/model";
 import type { HostMetadataUpdate } from "@bulrush/proto";
 
@@ -11,6 +11,7 @@ export function hostMetadata(hostname: string, node: NodeResource | undefined): 
   if (node === undefined) return undefined;
   const bgp = node.spec?.bgp;
   if (bgp !== undefined && bgp !== null && isUnset(bgp)) return undefined;
+  const podCidrs = podCidrsOf(node);
   return {
     msg: "HostMetadataUpdate",
     hostname,
@@ -18,7 +19,15 @@ export function hostMetadata(hostname: string, node: NodeResource | undefined): 
     ipv6_addr: networkOf(bgp?.ipv6Address, 6) ?? fallback(node, 6),
     asnumber: bgp?.asNumber === undefined || bgp.asNumber === null ? "" : String(bgp.asNumber),
     labels: new Map(Object.entries(node.metadata.labels ?? {})),
+    ...(podCidrs.length > 0 && { pod_cidrs: podCidrs }),
   };
+}
+
+/** Returns the valid pod CIDRs. A resource's status reaches the graph unvalidated. */
+function podCidrsOf(node: NodeResource): string[] {
+  const cidrs: unknown = node.status?.podCIDRs;
+  if (!Array.isArray(cidrs)) return [];
+  return cidrs.flatMap((cidr: unknown) => (typeof cidr === "string" ? (canonicalCidr(cidr) ?? []) : []));
 }
 
 function isUnset(bgp: NodeBgpSpec): boolean {
