@@ -1,19 +1,26 @@
 #!/usr/bin/env node
-// run.mjs [--debian] SCRIPT ARGS...: does the set-up, then runs SCRIPT with the Node of node_modules.
-// The `node` that npm starts a script with may be older than what Bulrush needs; this one step is all that it runs.
+// run.mjs [--debian] [--e2e] SCRIPT ARGS...: runs the setup, then SCRIPT with the Node in node_modules, because the
+// system's Node may be too old. See setup() for the flags.
 import { spawn } from "node:child_process";
 import { join } from "node:path";
-import { ROOT, setup } from "./setup.mjs";
+import { ROOT, setup, SYSTEM_PATH } from "./setup.mjs";
 
 const args = process.argv.slice(2);
-const debian = args[0] === "--debian";
-if (debian) args.shift();
-setup({ debian });
+const flags = args.splice(
+  0,
+  args.findIndex((arg) => !arg.startsWith("--")),
+);
+setup({ debian: flags.includes("--debian"), e2e: flags.includes("--e2e") });
 
 const bin = join(ROOT, "node_modules", ".bin");
 const child = spawn(join(bin, "node"), ["--conditions=bulrush-source", join(ROOT, args[0]), ...args.slice(1)], {
   stdio: "inherit",
-  env: { ...process.env, PATH: `${bin}:${process.env.PATH ?? ""}` },
+  env: {
+    // Without the cache, every process strips the types from every module again.
+    NODE_COMPILE_CACHE: join(ROOT, "node_modules", ".cache", "node"),
+    ...process.env,
+    PATH: `${bin}:${SYSTEM_PATH}`,
+  },
 });
 for (const signal of ["SIGTERM", "SIGHUP"]) process.on(signal, () => child.kill(signal));
 process.on("SIGINT", () => {}); // the terminal sends it to the child as well

@@ -4,7 +4,7 @@
 import { execFileSync, spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 
 export const ROOT = dirname(dirname(fileURLToPath(import.meta.url)));
@@ -13,7 +13,19 @@ const STAMP = join(ROOT, "node_modules", ".bulrush-stamp");
 const BINS = ["node", "pnpm", "tsc", "oxlint", "biome", "knip", "bulrush-typha", "bulrush-agent", "bulrushctl"];
 
 /** Programs that the tests call, with the Debian package of each. */
-const PROGRAMS = { nft: "nftables", unshare: "util-linux", openssl: "openssl", chromium: "chromium" };
+const PROGRAMS = {
+  "/usr/lib/cni/bridge": "containernetworking-plugins",
+  ip: "iproute2",
+  iptables: "iptables",
+  nft: "nftables",
+  openssl: "openssl",
+  sysctl: "procps",
+  unshare: "util-linux",
+};
+const E2E_PROGRAMS = { ...PROGRAMS, chromium: "chromium" };
+
+/** Debian leaves the sbin directories out of a regular user's PATH. */
+export const SYSTEM_PATH = `${process.env.PATH ?? ""}:/usr/sbin:/sbin`;
 
 function say(text) {
   process.stderr.write(`setup: ${text}\n`);
@@ -64,14 +76,14 @@ function installPackages() {
 }
 
 function hasProgram(name) {
-  return (process.env.PATH ?? "").split(":").some((dir) => dir !== "" && existsSync(join(dir, name)));
+  return SYSTEM_PATH.split(":").some((dir) => dir !== "" && existsSync(resolve(dir, name)));
 }
 
-/** Debian packages for the tests; a missing one is a failure only in the tests that need it. */
-function installPrograms() {
-  const missing = Object.keys(PROGRAMS).filter((name) => !hasProgram(name));
+/** Installs the Debian packages of missing programs. Without root, prints the command instead. */
+function installPrograms(programs) {
+  const missing = Object.keys(programs).filter((name) => !hasProgram(name));
   if (missing.length === 0) return;
-  const packages = [...new Set(missing.map((name) => PROGRAMS[name]))];
+  const packages = [...new Set(missing.map((name) => programs[name]))];
   if (process.getuid?.() !== 0 || !hasProgram("apt-get")) {
     say(`missing programs: ${missing.join(", ")}. Install them: apt-get install ${packages.join(" ")}`);
     return;
@@ -83,14 +95,28 @@ function installPrograms() {
     execFileSync("apt-get", ["update", "-qq"], options);
     execFileSync("apt-get", ["install", "-y", "-qq", "--no-install-recommends", ...packages], options);
   } catch {
-    say(`apt-get failed; the tests that need ${missing.join(", ")} will fail`);
+    say(`apt-get failed; the tests that need ${missing.join(", ")} cannot run`);
   }
 }
 
-/** Everything. `debian`: the programs for the tests too. */
-export function setup({ debian = false } = {}) {
+/** Builds kube-apiserver and etcd unless they are cached. Without Go, their tests are skipped. */
+function buildKube() {
+  if (!hasProgram("go")) {
+    say("Go is not installed; the tests that need kube-apiserver or etcd cannot run");
+    return;
+  }
+  if (spawnSync("npm", ["run", "--silent", "setup:kube"], { cwd: ROOT, stdio: "inherit" }).status !== 0)
+    process.exit(1);
+}
+
+/**
+ * Installs Node and the npm packages; returns false if they were up to date. `debian` adds the system programs that the
+ * tests call. `e2e` adds Chromium to those, and builds kube-apiserver and etcd.
+ */
+export function setup({ debian = false, e2e = false } = {}) {
   const installed = installPackages();
-  if (debian) installPrograms();
+  if (debian) installPrograms(e2e ? E2E_PROGRAMS : PROGRAMS);
+  if (e2e) buildKube();
   return installed;
 }
 

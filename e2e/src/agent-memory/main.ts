@@ -3,6 +3,7 @@ import { closeSync, mkdtempSync, openSync, readFileSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { systemClock } from "@bulrush/base";
+import { testRandom } from "@bulrush/base/testing";
 import { openRouteConnection } from "@bulrush/netlink";
 import { createMetrics, HealthAggregator, silentLogger } from "@bulrush/service";
 import { createTypha, loadTyphaConfig, RANDOM_PORT } from "@bulrush/typha";
@@ -37,7 +38,7 @@ const typha = createTypha(
   { ...loadTyphaConfig({ env: {} }).values, ServerHost: "127.0.0.1", ServerPort: RANDOM_PORT, AdminPort: 0 },
   {
     clock,
-    random: Math.random,
+    random: testRandom,
     newEpoch: () => "bench",
     logger: silentLogger,
     metrics: createMetrics(),

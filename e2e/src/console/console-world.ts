@@ -2,6 +2,7 @@ import { cpSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { systemClock } from "@bulrush/base";
+import { testRandom } from "@bulrush/base/testing";
 import { buildConsole } from "@bulrush/console";
 import { openDatastore } from "@bulrush/datastore";
 import { createMetrics, HealthAggregator, silentLogger } from "@bulrush/service";
@@ -32,7 +33,7 @@ export async function startConsoleWorld(clients: number): Promise<ConsoleWorld> 
     { ...values, ServerHost: "127.0.0.1", ServerPort: RANDOM_PORT, AdminPort: RANDOM_PORT },
     {
       clock,
-      random: Math.random,
+      random: testRandom,
       newEpoch: () => crypto.randomUUID(),
       logger: silentLogger,
       metrics: createMetrics(),
@@ -55,7 +56,7 @@ export async function startConsoleWorld(clients: number): Promise<ConsoleWorld> 
       info: "bulrush-agent 0.1.0",
       syncer: "felix",
       clock,
-      random: Math.random,
+      random: testRandom,
       callbacks: {
         onUpdates: () => {},
         onStatusUpdated: () => {},

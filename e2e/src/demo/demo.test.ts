@@ -1,42 +1,14 @@
 import assert from "node:assert/strict";
-import { spawn, spawnSync } from "node:child_process";
+import { spawn } from "node:child_process";
 import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { skipWithoutKube } from "../kube/binaries.ts";
 import { parseDemoArguments } from "./arguments.ts";
+import { checkSample, demo, demoWith, lastFlows, MAIN } from "./testing.ts";
 
-const MAIN: string = join(import.meta.dirname, "main.ts");
 const SAMPLE: string = join(import.meta.dirname, "..", "..", "demo");
-
-interface DemoFlow {
-  readonly from: string;
-  readonly to: string;
-  readonly protocol: string;
-  readonly port: number;
-  readonly verdict: string;
-  readonly explained: string;
-}
-
-function lastFlows(stdout: string): readonly DemoFlow[] {
-  return (JSON.parse(stdout.trimEnd().split("\n").at(-1) ?? "") as { flows: readonly DemoFlow[] }).flows;
-}
-
-function demo(...args: string[]): { status: number | null; stdout: string; stderr: string } {
-  return demoWith({}, ...args);
-}
-
-function demoWith(
-  env: Readonly<Record<string, string>>,
-  ...args: string[]
-): { status: number | null; stdout: string; stderr: string } {
-  return spawnSync(process.execPath, ["--conditions=bulrush-source", MAIN, ...args], {
-    encoding: "utf8",
-    timeout: 120_000,
-    env: { ...process.env, ...env },
-  });
-}
 
 test("parseDemoArguments() reads options and names what it does not know", () => {
   assert.deepEqual(parseDemoArguments(["--once", "-o", "json", "-f", SAMPLE]), {
@@ -50,27 +22,6 @@ test("parseDemoArguments() reads options and names what it does not know", () =>
   assert.equal(parseDemoArguments(["--help"]), "help");
   assert.deepEqual(parseDemoArguments(["-o", "xml"]), { wrong: "Unknown output 'xml'" });
   assert.deepEqual(parseDemoArguments(["-f", "/no/such"]), { wrong: "There is nothing at '/no/such'" });
-});
-
-/** Everything is as explained, both kinds of answer occur, and it is what the sample's comments promise. */
-function checkSample(flows: readonly DemoFlow[]): void {
-  assert.ok(flows.length >= 30);
-  for (const flow of flows) assert.equal(flow.verdict, flow.explained, JSON.stringify(flow));
-  for (const verdict of ["allow", "deny"]) assert.ok(flows.some((flow) => flow.verdict === verdict));
-  const verdictOf = (from: string, to: string, port: number): string | undefined =>
-    flows.find((flow) => flow.from === from && flow.to === to && flow.port === port)?.verdict;
-  assert.equal(verdictOf("shop/web", "shop/api", 9000), "allow");
-  assert.equal(verdictOf("shop/web", "shop/db", 5432), "deny");
-  assert.equal(verdictOf("shop/api", "shop/db", 5432), "allow");
-  assert.equal(verdictOf("infra/prometheus", "shop/api", 9102), "allow");
-  assert.equal(verdictOf("lab/intern", "shop/web", 8080), "allow");
-  assert.equal(verdictOf("lab/intern", "infra/prometheus", 9090), "deny");
-}
-
-test("demo --once: what connects is what is explained, and both kinds of answer occur", () => {
-  const { status, stdout, stderr } = demo("--once", "-o", "json");
-  assert.equal(status, 0, stderr);
-  checkSample(lastFlows(stdout));
 });
 
 for (const datastore of ["kubernetes", "etcdv3"]) {

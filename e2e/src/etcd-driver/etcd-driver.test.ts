@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { must } from "@bulrush/base";
+import { testRandom } from "@bulrush/base/testing";
 import type { DatastoreDriver, DatastoreWriter } from "@bulrush/datastore";
 import { revisionNumber } from "@bulrush/proto";
 import { skipWithoutKube } from "../kube/binaries.ts";
@@ -87,7 +88,7 @@ describe("EtcdDriver on a real etcd", { skip: skipWithoutKube() }, () => {
     const list = async (): Promise<void> => {
       for await (const page of driver.list({ kind: "GlobalNetworkSet", revision: "0", signal: soon() })) {
         assert.ok(page.items.length > 0);
-        await create(set(`later-${Math.random()}`));
+        await create(set(`later-${testRandom()}`));
         await etcd.compact();
       }
     };

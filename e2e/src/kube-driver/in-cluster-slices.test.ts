@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { systemClock } from "@bulrush/base";
+import { testRandom } from "@bulrush/base/testing";
 import { inClusterSlices, serviceServers } from "@bulrush/sync-client";
 import { skipWithoutKube } from "../kube/binaries.ts";
 import type { KubeObject } from "../kube/kube-admin.ts";
@@ -57,7 +58,7 @@ test("an agent finds Typha by its Service on a real API server, and hears of eve
     clock,
   });
   const wanted = { serviceName: "calico-typha", portName: "calico-typha" };
-  const servers = serviceServers({ feed, ...wanted, clock, random: Math.random });
+  const servers = serviceServers({ feed, ...wanted, clock, random: testRandom });
   try {
     const { admin } = kube;
     await admin.create(slice("a", "calico-typha", ["10.0.0.1"]));

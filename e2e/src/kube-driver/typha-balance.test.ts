@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { systemClock } from "@bulrush/base";
+import { testRandom } from "@bulrush/base/testing";
 import { createSyncClient, tlsFromParameters } from "@bulrush/sync-client";
 import type { StatusView } from "@bulrush/typha";
 import { runCtl } from "../ctl-store/run-ctl.ts";
@@ -132,7 +133,7 @@ function define(): void {
       info: "test",
       syncer: "felix",
       clock: systemClock({ keepAlive: true }),
-      random: Math.random,
+      random: testRandom,
       callbacks: { onUpdates: () => undefined, onStatusUpdated: () => undefined },
     });
     try {

@@ -15,30 +15,26 @@ export function isInsideLab(): boolean {
 /** The lab's end of a pipe whose other end the process outside holds: it closes when that one ends or says stop. */
 const LIFELINE_FD = 3;
 
-/** How the lab's output reaches the process outside. */
-type LabOutput = "inherit" | "pipe";
+/** Options of unshare(1) for a PID namespace whose processes all end with the first one. */
+export const PID_NAMESPACE: readonly string[] = ["--pid", "--fork", "--kill-child=SIGKILL"];
 
 /**
  * Runs a Node program inside user, network, mount and process namespaces of its own. The machine's network, mounts and
  * /run stay untouched whatever happens inside; no root is needed where the kernel lets users make namespaces; and
  * nothing that was started inside outlives it. `unshare` itself ignores signals while it waits: {@link stopLab}.
  */
-export function spawnInsideLab(
-  args: readonly string[],
-  output: LabOutput,
-  env: NodeJS.ProcessEnv = process.env,
-): ChildProcess {
-  const namespaces = ["--user", "--map-root-user", "--net", "--mount", "--pid", "--fork", "--kill-child=SIGKILL"];
+function spawnInsideLab(args: readonly string[]): ChildProcess {
+  const namespaces = ["--user", "--map-root-user", "--net", "--mount", ...PID_NAMESPACE];
   const child = spawn("unshare", [...namespaces, process.execPath, ...args], {
-    stdio: [output === "inherit" ? "inherit" : "ignore", output, output, "pipe"],
-    env: { ...env, [MARK]: "1" },
+    stdio: ["inherit", "inherit", "inherit", "pipe"],
+    env: { ...process.env, [MARK]: "1" },
   });
   lifelineOf(child).on("error", () => {}); // the lab ended first
   return child;
 }
 
 /** Asks the lab to end. */
-export function stopLab(child: ChildProcess): void {
+function stopLab(child: ChildProcess): void {
   lifelineOf(child).end();
 }
 
@@ -48,7 +44,7 @@ function lifelineOf(child: ChildProcess): Writable {
 
 /** Runs this very program again inside a lab ({@link spawnInsideLab}), and returns its exit code. */
 export async function runInsideLab(): Promise<number> {
-  const child = spawnInsideLab([...process.execArgv, ...process.argv.slice(1)], "inherit");
+  const child = spawnInsideLab([...process.execArgv, ...process.argv.slice(1)]);
   for (const signal of ["SIGTERM", "SIGINT", "SIGHUP"]) process.on(signal, () => stopLab(child));
   const failed = once(child, "error").then(([error]) => {
     const why = (error as Error).message;

@@ -1,4 +1,5 @@
 import { systemClock } from "@bulrush/base";
+import { testRandom } from "@bulrush/base/testing";
 import { createSyncClient, type SyncClient, type SyncClientOptions } from "@bulrush/sync-client";
 
 /** One more client of the `felix` stream, of no host, that is quick to come back. The caller starts and stops it. */
@@ -9,7 +10,7 @@ export function createFelixClient(options: Pick<SyncClientOptions, "servers" | "
     info: "lab",
     syncer: "felix",
     clock: systemClock({ keepAlive: true }),
-    random: Math.random,
+    random: testRandom,
     backoffInitialMs: 50,
     backoffMaxMs: 250,
   });

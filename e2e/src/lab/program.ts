@@ -46,7 +46,15 @@ export class Program {
         process.execPath,
         ["--conditions=bulrush-source", join(ROOT, PROGRAMS[options.name]), ...(options.args ?? [])],
         // Nothing of the caller's settings: what a program is told stands in `env`.
-        { stdio: ["ignore", log, log], env: { PATH: process.env["PATH"] ?? "", HOME: "/root", ...options.env } },
+        {
+          stdio: ["ignore", log, log],
+          env: {
+            PATH: process.env["PATH"] ?? "",
+            HOME: "/root",
+            NODE_COMPILE_CACHE: process.env["NODE_COMPILE_CACHE"],
+            ...options.env,
+          },
+        },
       );
     const child = options.namespace === undefined ? launch() : options.namespace.run(launch);
     closeSync(log);

@@ -1,6 +1,7 @@
 import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { ManualClock, must, systemClock } from "@bulrush/base";
+import { testRandom } from "@bulrush/base/testing";
 import {
   type DatastoreDriver,
   type DatastoreWriter,
@@ -90,8 +91,8 @@ export class LimitsWorld {
       { ...values, ServerHost: FABRIC_ADDRESS, ServerPort: RANDOM_PORT, AdminPort: RANDOM_PORT },
       {
         clock: this.clock,
-        random: Math.random,
-        newEpoch: () => `${name}-${Math.random()}`,
+        random: testRandom,
+        newEpoch: () => `${name}-${testRandom()}`,
         logger: silentLogger,
         metrics: createMetrics(),
         health,
@@ -143,7 +144,7 @@ export class LimitsWorld {
         info: "limits",
         syncer: "felix",
         clock: this.clock,
-        random: Math.random,
+        random: testRandom,
         callbacks: {
           onUpdates: () => undefined,
           onStatusUpdated: () => undefined,

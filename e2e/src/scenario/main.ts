@@ -1,13 +1,22 @@
 import { parseArgs } from "node:util";
 import { isInsideLab, labSignal, prepareLab, runInsideLab } from "../lab/enter.ts";
 import { SCENARIOS } from "./registry.ts";
+import { type Scenario, skipReason } from "./scenario.ts";
+
+/** Exit code of a skipped test, as in Automake and Meson. */
+const EXIT_SKIPPED = 77;
 
 const HELP = `Usage: npm run e2e -- NAME [--quick | --minutes N | --steps N] [--seed N]
        npm run e2e -- --list
 
-Runs one scenario on real parts: processes, network namespaces of its own, real packets. The last line is its figures as
-JSON; the exit code is 0 when it passed. --minutes is for the scenarios that go on for a while (datastore-churn: 3, soak: 10),
---steps for those with a script or rounds (datastore-same: 1000, agent-chaos: 8).
+Runs one scenario with real processes, network namespaces and packets. The last line of output is the result as JSON.
+
+  --quick      Run the short form, as \`npm run test:e2e\` does
+  --minutes N  Duration of a long-running scenario (datastore-churn: 3, soak: 10)
+  --steps N    Number of steps or rounds (datastore-same: 1000, agent-chaos: 8)
+  --seed N     Seed for random choices (default: BULRUSH_SEED, or 1)
+
+Exit codes: 0 passed, 1 failed, 2 invalid usage, 77 skipped because a prerequisite is missing.
 `;
 
 function list(): string {
@@ -21,7 +30,7 @@ const { values, positionals } = parseArgs({
     list: { type: "boolean", default: false },
     quick: { type: "boolean", default: false },
     minutes: { type: "string" },
-    seed: { type: "string", default: "1" },
+    seed: { type: "string", default: process.env["BULRUSH_SEED"] ?? "1" },
     steps: { type: "string" },
     help: { type: "boolean", short: "h", default: false },
   },
@@ -40,27 +49,41 @@ if (values.list || values.help) {
 } else if (values.steps !== undefined && !(Number(values.steps) > 0)) {
   process.stderr.write(`--steps is '${values.steps}', expected a number above 0\n`);
   process.exitCode = 2;
+} else if (!/^\d+$/.test(values.seed)) {
+  process.stderr.write(`--seed is '${values.seed}', expected a non-negative integer\n`);
+  process.exitCode = 2;
 } else if (isInsideLab()) {
   prepareLab();
-  const startedMs = performance.now();
-  // Everything of a scenario is inside its namespaces and ends with this process.
+  // This process is PID 1 of the lab, so every process of the scenario ends with it.
   labSignal().addEventListener("abort", () => process.exit(1));
+  process.exit(await run(scenario));
+} else {
+  const skipped = skipReason(scenario);
+  if (skipped === false) process.exit(await (scenario.outsideLab === true ? run(scenario) : runInsideLab()));
+  process.stdout.write(`${JSON.stringify({ scenario: scenario.name, skipped })}\n`);
+  process.exitCode = EXIT_SKIPPED;
+}
+
+/** Runs a scenario in this process, prints its result and returns the exit code. */
+async function run(scenario: Scenario): Promise<number> {
+  const seed = Number(values.seed);
+  process.env["BULRUSH_SEED"] = values.seed;
+  process.stderr.write(`Running ${scenario.name} with --seed ${seed}\n`);
+  const startedMs = performance.now();
   try {
     const figures = await scenario.run({
-      seed: Number(values.seed),
+      seed,
       quick: values.quick,
       ...(values.steps !== undefined && { steps: Number(values.steps) }),
       ...(values.minutes !== undefined && { minutes: Number(values.minutes) }),
       progress: (text) => process.stderr.write(`${text}\n`),
     });
     const seconds = Math.round((performance.now() - startedMs) / 100) / 10;
-    process.stdout.write(`${JSON.stringify({ scenario: scenario.name, passed: true, ...figures, seconds })}\n`);
-    process.exit(0);
+    process.stdout.write(`${JSON.stringify({ scenario: scenario.name, passed: true, seed, ...figures, seconds })}\n`);
+    return 0;
   } catch (error) {
     process.stderr.write(`${(error as Error).message}\n`);
-    process.stdout.write(`${JSON.stringify({ scenario: scenario.name, passed: false })}\n`);
-    process.exit(1);
+    process.stdout.write(`${JSON.stringify({ scenario: scenario.name, passed: false, seed })}\n`);
+    return 1;
   }
-} else {
-  process.exitCode = await runInsideLab();
 }

@@ -1,3 +1,6 @@
+import { skipWithoutNamespaces } from "@bulrush/netlink/testing";
+import { skipWithoutKube } from "../kube/binaries.ts";
+
 /** What a scenario is told. */
 export interface ScenarioOptions {
   /** Decides every random choice. */
@@ -21,5 +24,18 @@ export interface Scenario {
   readonly summary: string;
   /** It runs against a real kube-apiserver or etcd. */
   readonly needsKube?: boolean;
+  /** Runs in the caller's namespaces. The scenario then isolates itself, handles signals and cleans up. */
+  readonly outsideLab?: boolean;
+  /** Returns the reason why this machine cannot run the scenario, or false if it can. */
+  skip?(): string | false;
   run(options: ScenarioOptions): Promise<ScenarioFigures>;
+}
+
+/** Returns the first unmet prerequisite of a scenario, or false if it can run. */
+export function skipReason(scenario: Scenario): string | false {
+  return (
+    (scenario.skip?.() ?? false) ||
+    (scenario.outsideLab !== true && skipWithoutNamespaces()) ||
+    (scenario.needsKube === true && skipWithoutKube())
+  );
 }

@@ -2,6 +2,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { must, seededRandom, systemClock } from "@bulrush/base";
+import { testRandom } from "@bulrush/base/testing";
 import { tlsFromParameters } from "@bulrush/sync-client";
 import { FleetClient } from "../fleet/fleet-client.ts";
 import { EtcdSets, writeMany } from "../fleet/etcd-sets.ts";
@@ -102,7 +103,7 @@ export const typhaChaosProcesses: Scenario = {
         servers: () => on.map((i) => typhas.address(i)),
         tls,
         clock,
-        random: Math.random,
+        random: testRandom,
         exists: (path) => store.has(path.slice(PATH_PREFIX.length)),
       });
     const pinned = TYPHAS.map((i) => client(`pinned-${i}`, [i]));
@@ -126,7 +127,7 @@ export const typhaChaosProcesses: Scenario = {
       });
     };
     const plan = loadPlan(quick, typhas);
-    const judge = new JudgedClient({ name: "judge", plan, tls, clock, random: Math.random });
+    const judge = new JudgedClient({ name: "judge", plan, tls, clock, random: testRandom });
     const judgedState = (): string | undefined => Object.keys(judge.figures().states)[0];
     const abort = new AbortController();
     const counts: Record<string, number> = { SIGKILL: 0, SIGTERM: 0, freeze: 0, cut: 0, stale: 0 };

@@ -1,4 +1,5 @@
 import { seededRandom, systemClock } from "@bulrush/base";
+import { testRandom } from "@bulrush/base/testing";
 import { BAD_WAYS } from "../fleet/bad-peer.ts";
 import { MemoryStore } from "../fleet/memory-store.ts";
 import { SetModel } from "../fleet/set-model.ts";
@@ -24,7 +25,7 @@ export const typhaChaos: Scenario = {
     const settings = { TYPHA_STALEAFTERSECS: "6", TYPHA_SERVERPINGINTERVALSECS: "1", TYPHA_SERVERPONGTIMEOUTSECS: "5" };
     const clock = systemClock({ keepAlive: true });
     const store = new MemoryStore();
-    const fleet = await TyphaFleet.create({ store, clock, random: Math.random, settings });
+    const fleet = await TyphaFleet.create({ store, clock, random: testRandom, settings });
     const beat = setInterval(() => store.beat(), 500);
     const sets = new SetModel(store);
     let version = 0;

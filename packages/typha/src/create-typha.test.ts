@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { systemClock } from "@bulrush/base";
+import { testRandom } from "@bulrush/base/testing";
 import { DatastoreError, openDatastore } from "@bulrush/datastore";
 import type { SyncerType } from "@bulrush/proto";
 import { createMetrics, HealthAggregator, type MemoryLogger, memoryLogger, type Metrics } from "@bulrush/service";
@@ -54,7 +55,7 @@ async function start(
   const config = { ...values, ServerHost: "127.0.0.1", ServerPort: RANDOM_PORT, AdminPort: RANDOM_PORT };
   const typha = createTypha(config, {
     clock,
-    random: Math.random,
+    random: testRandom,
     newEpoch: () => "epoch-1",
     logger,
     metrics,

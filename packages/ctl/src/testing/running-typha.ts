@@ -3,6 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
 import { systemClock } from "@bulrush/base";
+import { testRandom } from "@bulrush/base/testing";
 import { openDatastore } from "@bulrush/datastore";
 import { createMetrics, HealthAggregator, silentLogger } from "@bulrush/service";
 import { createSyncClient } from "@bulrush/sync-client";
@@ -29,7 +30,7 @@ export async function runTypha(t: TestContext, files: Readonly<Record<string, st
   const config = { ...values, ServerHost: "127.0.0.1", ServerPort: RANDOM_PORT, AdminPort: RANDOM_PORT };
   const typha = createTypha(config, {
     clock,
-    random: Math.random,
+    random: testRandom,
     newEpoch: () => "epoch",
     logger: silentLogger,
     metrics: createMetrics(),
@@ -59,7 +60,7 @@ export async function runTypha(t: TestContext, files: Readonly<Record<string, st
         info: "agent/1",
         syncer: "felix",
         clock,
-        random: Math.random,
+        random: testRandom,
         callbacks: {
           onUpdates: () => {},
           onStatusUpdated: () => {},

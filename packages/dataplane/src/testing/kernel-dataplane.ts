@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { systemClock } from "@bulrush/base";
+import { testRandom } from "@bulrush/base/testing";
 import type { ToDataplane } from "@bulrush/proto";
 import type { FlowRecord } from "../flow-log/flow-record.ts";
 import type { DataplaneHandle } from "../handle.ts";
@@ -30,7 +31,7 @@ export function startKernelDataplane(settings: Readonly<Record<string, string>> 
     settings: new Map(Object.entries(settings)),
     kernel,
     clock: systemClock({ keepAlive: true }),
-    random: Math.random,
+    random: testRandom,
     events: {
       onApplied: (done) => onApplied(done),
       onStatus: (next) => {

@@ -1,56 +1,47 @@
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
-import { basename } from "node:path";
-import { test, type TestContext } from "node:test";
+import { spawnSync } from "node:child_process";
+import { existsSync } from "node:fs";
+import { join, relative } from "node:path";
+import { test } from "node:test";
 
 const MARK = "BULRUSH_KERNEL_TESTS";
-const TIMEOUT_MS = 600_000;
+const NAMESPACES = ["--user", "--map-root-user", "--net", "--mount"];
+const PATH = `${process.env["PATH"] ?? ""}:/usr/sbin:/sbin`;
+const PROGRAMS = ["unshare", "mount", "ip", "tc", "nft", "sysctl"];
 
 /**
- * Runs tests against the real kernel, without touching the machine's own network: the test file starts itself again
- * under `unshare -Urnm` (a user, network and mount namespace of its own; no root needed), and `define` registers its
- * tests there only. Their results come back as subtests.
- *
- * A kernel without user namespaces fails the test: nothing here is skipped.
+ * Returns the reason why this machine cannot run tests in network namespaces, or false if it can. With CI=true it
+ * always returns false, so that those tests fail instead of being skipped.
  */
-export function kernelTests(file: string, define: () => void): void {
+export function skipWithoutNamespaces(): string | false {
+  if (process.env["CI"] === "true") return false;
+  const missing = PROGRAMS.filter((name) => !PATH.split(":").some((directory) => existsSync(join(directory, name))));
+  if (missing.length > 0) return `missing programs: ${missing.join(", ")}`;
+  const { status, stderr } = spawnSync("unshare", [...NAMESPACES, "true"], { encoding: "utf8" });
+  return status !== 0 && `cannot create user and network namespaces: ${stderr.trim()}`;
+}
+
+/**
+ * Runs the tests that `define` registers against the real kernel, in new user, network and mount namespaces. Needs no
+ * root and does not touch the machine's network. Reports a skip if {@link skipWithoutNamespaces} gives a reason.
+ *
+ * The process replaces itself with `unshare node FILE` and keeps its output, so results reach the test runner directly.
+ * Code above the call runs twice; create files and processes inside `define`.
+ *
+ * @param file `import.meta.filename` of the test file.
+ * @param unshareOptions Additional options for unshare(1).
+ */
+export function kernelTests(file: string, define: () => void, unshareOptions: readonly string[] = []): void {
   if (process.env[MARK] === file) {
     define();
     return;
   }
-  void test(`${basename(file)} in a network namespace of its own`, { timeout: TIMEOUT_MS }, async (context) => {
-    const { output, status } = await runInside(file, context.signal);
-    // Each result line has its details below it.
-    const results = output.split(/^(?=(?:not )?ok \d+ - )/m).slice(1);
-    assert.ok(results.length > 0, `No tests ran:\n${output}`);
-    for (const result of results) await report(context, result);
-    assert.equal(status, 0, "A test failed, or the process did");
-  });
-}
-
-async function report(context: TestContext, result: string): Promise<void> {
-  const [line = ""] = result.split("\n", 1);
-  const name = line.replace(/^(not )?ok \d+ - /, "");
-  await context.test(name, () => {
-    assert.ok(!/# (SKIP|TODO)/.test(name), `Skipped: ${name}`);
-    if (line.startsWith("not ")) assert.fail(result);
-  });
-}
-
-function runInside(file: string, signal: AbortSignal): Promise<{ output: string; status: number | null }> {
-  const path = `${process.env["PATH"] ?? ""}:/usr/sbin:/sbin`;
-  const env: NodeJS.ProcessEnv = { ...process.env, [MARK]: file, PATH: path };
-  // Set for the children of a test runner: they would report to it instead of to us.
-  delete env["NODE_TEST_CONTEXT"];
-  // Under a test runner there are dozens of options; only this one says which code runs.
-  const options = process.execArgv.filter((option) => option.startsWith("--conditions"));
-  const args = ["-Urnm", process.execPath, ...options, "--test-reporter=tap", file];
-  const child = spawn("unshare", args, { env, stdio: ["ignore", "pipe", "pipe"], signal });
-  let output = "";
-  child.stdout.setEncoding("utf8").on("data", (chunk: string) => (output += chunk));
-  child.stderr.setEncoding("utf8").on("data", (chunk: string) => (output += chunk));
-  return new Promise((resolve, reject) => {
-    child.on("error", reject);
-    child.on("close", (status) => resolve({ output, status }));
-  });
+  const skip = skipWithoutNamespaces();
+  if (skip !== false) {
+    void test(relative(".", file), { skip });
+    return;
+  }
+  const command = ["unshare", ...NAMESPACES, ...unshareOptions, process.execPath, ...process.execArgv, file];
+  assert.ok(process.execve !== undefined, "process.execve() is not available on this platform");
+  process.execve("/usr/bin/env", ["env", ...command], { ...process.env, [MARK]: file, PATH });
 }

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { get } from "node:https";
 import { after, test } from "node:test";
 import { systemClock } from "@bulrush/base";
+import { testRandom } from "@bulrush/base/testing";
 import { createMetrics, type MemoryLogger, memoryLogger } from "@bulrush/service";
 import { LimitedLog } from "../server/limited-log.ts";
 import { SyncListener } from "../server/listener.ts";
@@ -40,7 +41,7 @@ async function serve(
     tls: settings,
     handshakeTimeoutMs: 10_000,
     clock,
-    random: Math.random,
+    random: testRandom,
     logger,
     log: new LimitedLog(clock, logger),
     metrics: createServerMetrics(createMetrics()),

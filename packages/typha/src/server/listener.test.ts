@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { connect as tlsConnect, type TLSSocket } from "node:tls";
 import { ManualClock, systemClock } from "@bulrush/base";
+import { testRandom } from "@bulrush/base/testing";
 import { encodeMessage, type IdentityRule, SYNC_SUBPROTOCOL } from "@bulrush/proto";
 import { createMetrics, type MemoryLogger, memoryLogger } from "@bulrush/service";
 import { serve } from "../testing/listening-server.ts";
@@ -235,7 +236,7 @@ test("SyncListener names the file that spoils TLS", async () => {
     },
     handshakeTimeoutMs: 1000,
     clock: systemClock(),
-    random: Math.random,
+    random: testRandom,
     logger: memoryLogger(),
     log: server.log,
     metrics: createServerMetrics(createMetrics()),

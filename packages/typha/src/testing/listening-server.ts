@@ -1,5 +1,6 @@
 import { after } from "node:test";
 import { type Clock, systemClock } from "@bulrush/base";
+import { testRandom } from "@bulrush/base/testing";
 import { frameMessage, type IdentityRule } from "@bulrush/proto";
 import { createMetrics, type MemoryLogger, memoryLogger, type Metrics } from "@bulrush/service";
 import { SnapshotCache } from "../cache/snapshot-cache.ts";
@@ -49,7 +50,7 @@ export async function serve(
     settings: all,
     streams: [{ cache, upstreamAgeMs: () => 0 }],
     clock,
-    random: Math.random,
+    random: testRandom,
     defer: setImmediate,
     logger,
     metrics,
@@ -68,7 +69,7 @@ export async function serve(
           },
     handshakeTimeoutMs: all.handshakeTimeoutMs,
     clock,
-    random: Math.random,
+    random: testRandom,
     logger,
     log: server.log,
     metrics,

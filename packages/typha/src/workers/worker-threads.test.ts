@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { must, systemClock } from "@bulrush/base";
+import { testRandom } from "@bulrush/base/testing";
 import { openDatastore } from "@bulrush/datastore";
 import { createMetrics, HealthAggregator, memoryLogger } from "@bulrush/service";
 import type { CachesView, ClientsView, StatusView } from "../admin/views.ts";
@@ -66,7 +67,7 @@ test("createTypha() with two workers serves all clients over mutual TLS, which r
   const config = { ...values, ServerHost: "127.0.0.1", ServerPort: RANDOM_PORT, AdminPort: RANDOM_PORT };
   const typha = createTypha(config, {
     clock,
-    random: Math.random,
+    random: testRandom,
     newEpoch: () => "epoch-1",
     logger,
     metrics,

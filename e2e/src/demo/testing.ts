@@ -1,0 +1,48 @@
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { join } from "node:path";
+
+export const MAIN: string = join(import.meta.dirname, "main.ts");
+
+interface DemoFlow {
+  readonly from: string;
+  readonly to: string;
+  readonly protocol: string;
+  readonly port: number;
+  readonly verdict: string;
+  readonly explained: string;
+}
+
+export function lastFlows(stdout: string): readonly DemoFlow[] {
+  return (JSON.parse(stdout.trimEnd().split("\n").at(-1) ?? "") as { flows: readonly DemoFlow[] }).flows;
+}
+
+export function demo(...args: string[]): { status: number | null; stdout: string; stderr: string } {
+  return demoWith({}, ...args);
+}
+
+export function demoWith(
+  env: Readonly<Record<string, string>>,
+  ...args: string[]
+): { status: number | null; stdout: string; stderr: string } {
+  return spawnSync(process.execPath, ["--conditions=bulrush-source", MAIN, ...args], {
+    encoding: "utf8",
+    timeout: 120_000,
+    env: { ...process.env, ...env },
+  });
+}
+
+/** Asserts that real connections match both `explain` and the verdicts documented in the sample manifests. */
+export function checkSample(flows: readonly DemoFlow[]): void {
+  assert.ok(flows.length >= 30);
+  for (const flow of flows) assert.equal(flow.verdict, flow.explained, JSON.stringify(flow));
+  for (const verdict of ["allow", "deny"]) assert.ok(flows.some((flow) => flow.verdict === verdict));
+  const verdictOf = (from: string, to: string, port: number): string | undefined =>
+    flows.find((flow) => flow.from === from && flow.to === to && flow.port === port)?.verdict;
+  assert.equal(verdictOf("shop/web", "shop/api", 9000), "allow");
+  assert.equal(verdictOf("shop/web", "shop/db", 5432), "deny");
+  assert.equal(verdictOf("shop/api", "shop/db", 5432), "allow");
+  assert.equal(verdictOf("infra/prometheus", "shop/api", 9102), "allow");
+  assert.equal(verdictOf("lab/intern", "shop/web", 8080), "allow");
+  assert.equal(verdictOf("lab/intern", "infra/prometheus", 9090), "deny");
+}

@@ -1,0 +1,4 @@
+import { cluster } from "../cluster.ts";
+import { scenarioTest } from "./scenario-test.ts";
+
+scenarioTest(cluster);

@@ -1,0 +1,4 @@
+import { datastoreSame } from "../datastore-same.ts";
+import { scenarioTest } from "./scenario-test.ts";
+
+scenarioTest(datastoreSame);

@@ -1,0 +1,4 @@
+import { operations } from "../operations.ts";
+import { scenarioTest } from "./scenario-test.ts";
+
+scenarioTest(operations);

@@ -1,0 +1,4 @@
+import { rollingRestart } from "../rolling-restart.ts";
+import { scenarioTest } from "./scenario-test.ts";
+
+scenarioTest(rollingRestart);

@@ -1,0 +1,4 @@
+import { staleTypha } from "../stale-typha.ts";
+import { scenarioTest } from "./scenario-test.ts";
+
+scenarioTest(staleTypha);

@@ -1,0 +1,4 @@
+import { typhaChaosProcesses } from "../typha-chaos-processes.ts";
+import { scenarioTest } from "./scenario-test.ts";
+
+scenarioTest(typhaChaosProcesses);

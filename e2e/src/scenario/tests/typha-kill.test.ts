@@ -1,0 +1,4 @@
+import { typhaKill } from "../typha-kill.ts";
+import { scenarioTest } from "./scenario-test.ts";
+
+scenarioTest(typhaKill);

@@ -1,0 +1,49 @@
+import { relative, resolve } from "node:path";
+import { Readable } from "node:stream";
+import { spec, type TestEvent } from "node:test/reporters";
+
+/**
+ * Formats a test run with Node's spec reporter, followed by the skipped tests and the runner's totals.
+ *
+ * Sets `process.exitCode` to 1 if the run failed. Two cases that Node accepts also count as failures: a skip without a
+ * reason, and one of `files` that exits with 0 before its tests have finished or that has no tests.
+ */
+export async function* report(events: AsyncIterable<TestEvent>, files: readonly string[]): AsyncGenerator<string> {
+  const unfinished = new Set(files.map((file) => resolve(file)));
+  const skips: string[] = [];
+  const problems: string[] = [];
+  const totals: string[] = [];
+  let succeeded = false;
+
+  async function* inspect(): AsyncGenerator<TestEvent> {
+    for await (const event of events) {
+      const { type, data } = event;
+      if (type === "test:diagnostic" && data.file === undefined) {
+        totals.push(data.message);
+        continue;
+      }
+      if (type === "test:summary") {
+        if (data.file === undefined) succeeded = data.success;
+        else unfinished.delete(resolve(data.file));
+      } else if (type === "test:fail" && files.includes(data.name)) {
+        // Node has already counted the failure of this file's process.
+        unfinished.delete(resolve(data.name));
+      } else if (type === "test:pass" && data.skip !== undefined) {
+        const test = `${relative(".", data.file ?? ".")}: ${data.name}`;
+        if (typeof data.skip === "string" && data.skip !== "") skips.push(`  ${test}\n    ${data.skip}\n`);
+        else problems.push(`${test}: skipped without a reason`);
+      }
+      yield event;
+    }
+  }
+
+  for await (const chunk of Readable.from(inspect()).compose(new spec())) yield String(chunk);
+  for (const file of unfinished) problems.push(`${relative(".", file)}: exited early or has no tests`);
+  if (!succeeded || problems.length > 0) process.exitCode = 1;
+
+  if (skips.length > 0) yield `\nSkipped:\n${skips.join("")}`;
+  for (const problem of problems) yield `\n✖ ${problem}\n`;
+  yield "\n";
+  for (const line of totals)
+    yield `ℹ ${line.replace(/(?<=^(?:tests|fail) )\d+$/, (count) => String(Number(count) + problems.length))}\n`;
+}
