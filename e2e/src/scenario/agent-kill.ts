@@ -24,7 +24,9 @@ export const agentKill: Scenario = {
           checkTraffic(traffic.report(), "While the agents were dead", MAX_GAP_MS),
         ));
         traffic.reset();
-        for (const host of ["host-a", "host-b"]) session.cluster.startAgent(host);
+        // Every other restart has no saved state, as on the first start after a migration from Calico.
+        const env = round % 2 === 0 ? { FELIX_STATEDIR: "none" } : {};
+        for (const host of ["host-a", "host-b"]) session.cluster.startAgent(host, env);
         await session.refresh();
         await until(() => traffic.report().every(({ sent }) => sent > 30));
         ({ longestGapMs } = longest(

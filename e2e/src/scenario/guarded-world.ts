@@ -71,8 +71,15 @@ export function guardedWorld(): Resource[] {
 
 export async function startGuardedWorld(): Promise<LabSession> {
   const manifestDir = join(WORK_DIR, "manifests");
-  writeManifest(join(manifestDir, "world.json"), guardedWorld());
+  const file = join(manifestDir, "world.json");
+  // The policy is added after Typha has cached a snapshot, so an agent that trusts the snapshot alone leaks.
+  writeManifest(
+    file,
+    guardedWorld().filter(({ kind }) => kind !== "NetworkPolicy"),
+  );
   const session = await LabSession.start({ workDir: WORK_DIR, manifestDir });
+  await session.refresh();
+  writeManifest(file, guardedWorld());
   await session.refresh();
   return session;
 }

@@ -378,3 +378,13 @@ test("startSnapshot() of some buckets removes what these lack at in-sync, and no
     assert.deepEqual(drain(buffer), buckets.length === 0 ? [] : [...deletes, "in-sync"]);
   }
 });
+
+test("delays the first in-sync when a later deletion has overtaken it in the queue", () => {
+  const buffer = new DedupeBuffer();
+  buffer.startSnapshot();
+  buffer.onKVs([kv("pod", 1), kv("old-deny", 1)]);
+  buffer.onStatus("in-sync");
+  // The server has at least one of the two policies at all times.
+  buffer.onKVs([kv("new-deny", 1), kv("old-deny", GONE)]);
+  assert.deepEqual(drain(buffer), ["resync", "+pod=1", "+new-deny=1", "in-sync"]);
+});

@@ -88,6 +88,9 @@ export class DedupeBuffer {
    * are removed then.
    */
   #unseen: Set<string> | undefined;
+  /** A queued KV was replaced or canceled, so a prefix of the queue may be a state that the server never had. */
+  #isReordered = false;
+  #hasDeliveredInSync = false;
 
   suppressedUpdates = 0;
   madeUpDeletes = 0;
@@ -181,6 +184,13 @@ export class DedupeBuffer {
         this.#passed = item;
         break;
       }
+      if (item.status === "in-sync" && !this.#hasDeliveredInSync) {
+        // The consumer starts to enforce at the first in-sync, so deliver the rest of a reordered queue before it.
+        if (this.#isReordered && this.#pendingKVs > 0) {
+          item.status = "resync";
+          this.#queueStatus(this.#status);
+        } else this.#hasDeliveredInSync = true;
+      }
       this.#unlink(item);
       const status = item.status === this.#statusTaken ? undefined : item.status;
       if (status !== undefined) this.#statusTaken = status;
@@ -229,6 +239,7 @@ export class DedupeBuffer {
     const queued = this.#queue.get(path);
     if (queued?.kind === "kv") {
       if (hash !== undefined && queued.hash === hash) this.suppressedUpdates++;
+      this.#isReordered = true;
       queued.value = value;
       queued.hash = hash;
       queued.revision = revision;
@@ -245,6 +256,7 @@ export class DedupeBuffer {
   #cancel(path: string): void {
     const queued = this.#queue.get(path);
     if (queued?.kind !== "kv") return;
+    this.#isReordered = true;
     this.#queue.delete(path);
     this.#pendingKVs--;
     const control = queued.after;

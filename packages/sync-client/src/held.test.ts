@@ -50,3 +50,18 @@ test("a server that is stale since before the held state was right is not follow
   assert.deepEqual(scene.recorder.calls, []);
   assert.equal(scene.client.state().lastError?.code, "SYNC_CLIENT_STALE");
 });
+
+test("a client that withholds its digests after a protocol error still declares that it has state", async (t) => {
+  const server = await ScriptedServer.start();
+  const fixture = startClient([server.address], {}, { kvs: [{ ...kv("a"), revision: "opaque" }], atMs: 900_000 });
+  t.after(async () => {
+    await fixture.client.stop();
+    await server.close();
+  });
+  const peer = await server.accept();
+  await peer.next("hello");
+  peer.send(welcome(), IN_SYNC);
+  await waitOut(fixture);
+  const hello = await (await server.accept()).next("hello");
+  assert.deepEqual([hello.digests, hello.revision], [undefined, 0]);
+});

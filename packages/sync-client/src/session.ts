@@ -87,6 +87,8 @@ export class Session {
     const { buffer, position, isSuspect, newestRevision } = this.#stream;
     const digests = isSuspect ? undefined : buffer.digests();
     this.#bucketCount = digests === undefined ? 0 : bucketCountOf(digests);
+    // A hello with neither digests nor a revision may be answered with a cached snapshot, which would roll back our state.
+    const revision = newestRevision ?? (isSuspect && buffer.heldKeys > 0 ? 0 : undefined);
     const hello: Hello = {
       type: "hello",
       version: PROTOCOL_VERSION,
@@ -96,7 +98,7 @@ export class Session {
       clientId,
       ...(position !== undefined && { resume: position }),
       ...(digests !== undefined && { digests }),
-      ...(newestRevision !== undefined && { revision: newestRevision }),
+      ...(revision !== undefined && { revision }),
     };
     this.#options.send(hello);
   }

@@ -68,12 +68,12 @@ class Reader {
       if (next === undefined) return false;
       this.#at = next;
       for (const message of read(next.frame)) this.#take(message);
+      if (next.status === "in-sync") this.revisionAtInSync ??= this.maxRevision;
     }
     return true;
   }
 
   #take(message: ServerMessage): void {
-    if (message.type === "status" && message.status === "in-sync") this.revisionAtInSync = this.maxRevision;
     if (message.type !== "delta") return;
     for (const { path, value, revision, updateType } of message.kvs) {
       assert.equal(updateType === "new", value !== undefined && !this.state.has(path), "first sight is new");

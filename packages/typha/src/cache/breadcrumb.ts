@@ -13,10 +13,7 @@ export interface BreadcrumbParts {
   readonly status: SyncStatus;
   /** How many KVs it carries; 0 for one that only changes the status. */
   readonly kvCount: number;
-  /**
-   * The websocket frames of this step: its delta, then its status when that changed. Encoded once; every client is
-   * written this same Buffer, and nobody changes it.
-   */
+  /** The WebSocket frame of the delta, encoded once and shared by all clients. Must not be modified. */
   readonly frame: Buffer;
   /** About what all breadcrumbs up to this one took, in bytes: the difference of two is what lies between them. */
   readonly endByte: number;

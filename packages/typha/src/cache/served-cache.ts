@@ -14,10 +14,10 @@ export interface ServedCache {
   /** The breadcrumb of this sequence while it is retained. The head always is. */
   at(sequence: number): Breadcrumb | undefined;
   /**
-   * A mirror may be a moment behind the cache, and a client that comes from another one ahead of it: resolves once the chain
-   * goes up to `sequence`, or at once where the cache has not come so far itself.
+   * Implemented by mirrors, which can lag behind the cache. Resolves when `head` has reached at least the sequence that the
+   * cache had at the time of the call.
    */
-  reach?(sequence: number): Promise<void>;
+  catchUp?(): Promise<void>;
   /**
    * The snapshot of a recent breadcrumb of this chain; with `newest` of none before the cache's present head. The caller
    * releases it once it has been read.

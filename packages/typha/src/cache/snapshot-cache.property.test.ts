@@ -163,14 +163,11 @@ function checkReader(
   assert.equal(new Set(snapshot.map((kv) => kv.path)).size, snapshot.length, "A key comes once in a snapshot");
   assert.deepEqual(toMap(snapshot), states.get(reader.sequence), "The snapshot is the state at its sequence");
   let sequence = reader.sequence;
-  let status: SyncStatus = "wait-for-ready";
   const seen = new Map<string, unknown[]>();
   const state = toMap(snapshot);
   for (const message of reader.messages.slice(end + 1)) {
-    if (message.type === "status") {
-      assert.equal(message.sequence, sequence, "A status comes right after the KVs before it");
-      status = message.status;
-    } else if (message.type === "delta") {
+    assert.notEqual(message.type, "status", "Cached frames contain no status");
+    if (message.type === "delta") {
       assert.equal(message.fromSequence, sequence);
       sequence = message.sequence;
       for (const kv of message.kvs) {
@@ -181,7 +178,6 @@ function checkReader(
       }
     }
   }
-  assert.equal(status, head.status);
   assert.deepEqual(state, states.get(head.sequence));
   for (const [path, history] of values) {
     const after = history.filter((entry) => entry.sequence > reader.sequence).map((entry) => entry.value);

@@ -104,8 +104,7 @@ function cacheCommands(): (command: string, args: readonly string[]) => string |
 }
 
 function formatCrumb(crumb: Breadcrumb): string {
-  const frames = crumb.frame.toString().trimEnd().split("\n");
-  return frames.map((frame, i) => `${i === 0 ? String(crumb.sequence).padStart(2) : "  "} ${frame}`).join("\n");
+  return `${String(crumb.sequence).padStart(2)} ${crumb.frame.toString().trimEnd()} (${crumb.status})`;
 }
 
 function settle(): Promise<void> {
@@ -119,7 +118,7 @@ test("snapshot() comes in pieces of whole frames, of less than 64 KiB but for la
     epoch: "e",
     nowMs: 0,
     slotsPerChunk: 1,
-    // A delta is of no interest here; chunks have 1, 21, 41 ... KiB, the end and the status 8 bytes each.
+    // A delta is of no interest here; chunks have 1, 21, 41 ... KiB, the end 8 bytes.
     encodeFrame: (message) => {
       if (message.type === "delta") return Buffer.alloc(8);
       const size = message.type === "snapshot" ? 1024 * (1 + 20 * frames.length) : 8;
@@ -136,7 +135,7 @@ test("snapshot() comes in pieces of whole frames, of less than 64 KiB but for la
   // 1 + 21 + 41; then each alone, and not copied.
   assert.deepEqual(
     pieces.map(({ length }) => length),
-    [63, 61, 81, 101, 121, 141].map((kib) => 1024 * kib).concat(16),
+    [63, 61, 81, 101, 121, 141].map((kib) => 1024 * kib).concat(8),
   );
   assert.equal(pieces[2], frames[4]);
 });

@@ -212,8 +212,7 @@ export class SnapshotCache {
     }
     if (status !== this.#head.status) {
       // A delta without KVs moves the readers' place, so that only deltas do.
-      const frame = Buffer.concat([this.#deltaFrame([], input), this.#statusFrame(status)]);
-      this.#append(frame, [], status, input, crumbs);
+      this.#append(this.#deltaFrame([], input), [], status, input, crumbs);
     }
     if (crumbs.length > 0) for (const listener of this.#listeners) listener(this.#head);
     return { crumbs, skipped };
@@ -313,8 +312,7 @@ export class SnapshotCache {
     const packed = this.#packedFrame(batch, input);
     if (packed !== undefined) {
       const undo = batch.map((change) => change.undo);
-      const whole = status === this.#head.status ? packed : Buffer.concat([packed, this.#statusFrame(status)]);
-      this.#append(whole, undo, status, input, crumbs);
+      this.#append(packed, undo, status, input, crumbs);
       return;
     }
     let taken = 0;
@@ -330,9 +328,7 @@ export class SnapshotCache {
           this.#takeBack(part.kvs[0], undo[0], part.reason);
           return;
         }
-        const withStatus = taken === batch.length && status !== this.#head.status;
-        const whole = withStatus ? Buffer.concat([frame, this.#statusFrame(status)]) : frame;
-        this.#append(whole, undo, withStatus ? status : this.#head.status, input, crumbs);
+        this.#append(frame, undo, taken === batch.length ? status : this.#head.status, input, crumbs);
       },
     );
   }
@@ -387,10 +383,6 @@ export class SnapshotCache {
       if (error instanceof ProtoError) return undefined;
       throw error;
     }
-  }
-
-  #statusFrame(status: SyncStatus): Buffer {
-    return this.#options.encodeFrame({ type: "status", sequence: this.#head.sequence + 1, status });
   }
 
   #append(

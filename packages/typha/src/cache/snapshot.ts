@@ -9,7 +9,7 @@ import { addPacked, type SlabCapture } from "./slab.ts";
 export interface Snapshot {
   /** A reader goes on from here once it has read the frames. */
   readonly crumb: Breadcrumb;
-  /** Chunks, then the end of the snapshot, then the status at that breadcrumb; whole frames in pieces of PIECE_BYTES. */
+  /** The chunk frames and the snapshot-end frame, joined into pieces of at most PIECE_BYTES. Contains no status. */
   readonly pieces: readonly Buffer[];
   /** How many KVs. */
   readonly count: number;
@@ -74,10 +74,7 @@ export async function buildPart(kvs: readonly KV[], options: BuildOptions): Prom
 }
 
 function finish(pieces: Pieces, count: number, isPart: boolean, { crumb, encodeFrame }: BuildOptions): Snapshot {
-  pieces.add([
-    encodeFrame({ type: "snapshot-end", sequence: crumb.sequence, count }),
-    encodeFrame({ type: "status", sequence: crumb.sequence, status: crumb.status }),
-  ]);
+  pieces.add([encodeFrame({ type: "snapshot-end", sequence: crumb.sequence, count })]);
   return { crumb, pieces: pieces.end(), count, bytes: pieces.bytes, isPart };
 }
 

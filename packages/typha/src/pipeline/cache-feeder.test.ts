@@ -38,7 +38,7 @@ function feeder(maxBatch: number = 100): {
     frames: (): string[] => {
       const list: string[] = [];
       for (let crumb = cache.at(0)?.next; crumb !== undefined; crumb = crumb.next)
-        list.push(crumb.frame.toString().trim());
+        list.push(crumb.frame.toString().trim() + (crumb.status === "in-sync" ? " (in-sync)" : ""));
       return list;
     },
   };
@@ -49,7 +49,7 @@ test("CacheFeeder publishes at once while the server is idle", () => {
   const { feeder: it, frames, clock } = feeder();
   assert.equal(it.onUpdates([settingUpdate("a=1@1")]), undefined);
   it.onStatusUpdated("in-sync");
-  assert.deepEqual(frames(), ['delta 0 to 1: new:a="1"@1', "delta 1 to 2: no KVs\nstatus in-sync at 2"]);
+  assert.deepEqual(frames(), ['delta 0 to 1: new:a="1"@1', "delta 1 to 2: no KVs (in-sync)"]);
   assert.equal(clock.pending, 0);
 });
 
@@ -66,9 +66,7 @@ test("CacheFeeder gathers in a window under load, the status after its KVs", asy
   await clock.advance(3);
   assert.equal(cache.head.sequence, before, "the last fan-out is not over: 9 ms");
   await clock.advance(1);
-  assert.deepEqual(frames().slice(before), [
-    `delta ${before} to ${before + 1}: new:b="1"@1 new:c="1"@1\nstatus in-sync at ${before + 1}`,
-  ]);
+  assert.deepEqual(frames().slice(before), [`delta ${before} to ${before + 1}: new:b="1"@1 new:c="1"@1 (in-sync)`]);
 });
 
 test("CacheFeeder's window has a pause once changes come close together", async () => {

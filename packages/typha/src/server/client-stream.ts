@@ -1,3 +1,4 @@
+import type { SyncStatus } from "@bulrush/model";
 import { type Ack, frameMessage, type GoodbyeCode, type Pong, type SyncerType, type Welcome } from "@bulrush/proto";
 import type { Breadcrumb } from "../cache/breadcrumb.ts";
 import { PIECE_BYTES, type Snapshot } from "../cache/snapshot.ts";
@@ -38,11 +39,14 @@ export interface StreamPlace {
  * What one client is sent: welcome, snapshot, then the chain from the snapshot's breadcrumb on.
  *
  * ```
- *   begin --> [welcome][snapshot chunks ... end, status] --> crumb -> crumb -> (head: wait for onPublish)
+ *   begin --> [welcome][snapshot chunks ... snapshot-end] --> crumb -> crumb -> (head: wait for onPublish)
  *                          64 KB pieces, one in flight          next piece after the write and a turn of the loop
  * ```
  * The queue of a client is its place in the shared chain: there is at most one piece per socket outside of it, so a
  * slow client costs a slow client's memory and nobody's time.
+ *
+ * Statuses are generated per client and never cached: a replayed in-sync would make the client enforce outdated policy.
+ * The first status is sent when the client reaches the breadcrumb that was the head at `begin`.
  *
  * Why not on 'drain': a pump that goes on in the write's callback runs before every timer, and stops them all for as
  * long as readers are fast.
@@ -65,6 +69,9 @@ export class ClientStream {
   /** What `#frames` are of, until the last of them is handed over. */
   #snapshot: Snapshot | undefined = undefined;
   #crumb: Breadcrumb | undefined = undefined;
+  /** The head's sequence at `begin`. No status is sent before the client has reached it. */
+  #caughtUpSequence = 0;
+  #sentStatus: SyncStatus | undefined = undefined;
   #busy = false;
   #stopped = false;
   #begunWith: Welcome["resume"] | undefined = undefined;
@@ -124,10 +131,11 @@ export class ClientStream {
     const { epoch } = this.#cache;
     const { sequence } = crumb;
     const first = { type: "welcome", epoch, syncer: this.syncer, resume, sequence, ...welcome, ...pings } as const;
+    this.#caughtUpSequence = this.#cache.head.sequence;
     this.#frames = [
       frameMessage(buckets === undefined ? first : { ...first, buckets }),
-      // After deltas, the status as of that breadcrumb: the client may have taken its own back when it lost the stream.
-      ...(snapshot?.pieces ?? [frameMessage({ type: "status", sequence, status: crumb.status })]),
+      ...(snapshot?.pieces ?? []),
+      ...this.#statusFrames(crumb),
     ];
     this.#snapshot = snapshot;
     this.#crumb = crumb;
@@ -150,7 +158,7 @@ export class ClientStream {
     // Nearly always: one step of the chain and nothing else.
     const next = this.#crumb?.next;
     if (next === undefined) return;
-    if (next.next !== undefined) {
+    if (next.next !== undefined || next.status !== this.#sentStatus) {
       this.#pumpAll();
       return;
     }
@@ -177,6 +185,10 @@ export class ClientStream {
         this.#crumb = next;
         piece.push(next.frame);
         bytes += next.frame.length;
+        for (const frame of this.#statusFrames(next)) {
+          piece.push(frame);
+          bytes += frame.length;
+        }
       }
     }
     if (this.#pingDue) {
@@ -191,6 +203,13 @@ export class ClientStream {
       bytes += word.length;
     }
     if (piece.length > 0) this.#write(piece, bytes);
+  }
+
+  /** Returns the status frame to send after a breadcrumb, if one is due, and records it as sent. */
+  #statusFrames({ sequence, status }: Breadcrumb): readonly Buffer[] {
+    if (sequence < this.#caughtUpSequence || status === this.#sentStatus) return [];
+    this.#sentStatus = status;
+    return [frameMessage({ type: "status", sequence, status })];
   }
 
   #write(frames: readonly Buffer[], bytes: number): void {

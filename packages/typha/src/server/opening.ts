@@ -24,8 +24,8 @@ export interface Opening {
  * ```
  */
 export async function openingFor(hello: Hello, cache: ServedCache): Promise<Opening> {
-  const { resume } = hello;
-  if (cache.reach !== undefined && resume?.epoch === cache.epoch) await cache.reach(resume.sequence);
+  // The stream withholds statuses until the client reaches `cache.head`, so a mirror's head must be current.
+  if (cache.catchUp !== undefined) await cache.catchUp();
   const held = heldCrumb(hello, cache);
   if (held !== undefined) return { resume: "deltas", crumb: held };
   if (hello.digests !== undefined) {
@@ -33,7 +33,7 @@ export async function openingFor(hello: Hello, cache: ServedCache): Promise<Open
     if (difference !== undefined) return { resume: "buckets", crumb: difference.snapshot.crumb, ...difference };
   }
   // What was good enough for a newcomer may be older than what this client was told elsewhere.
-  const snapshot = await cache.snapshot(holdsSomething(hello));
+  const snapshot = await cache.snapshot(holdsSomething(hello) || hello.resume !== undefined);
   return { resume: "snapshot", crumb: snapshot.crumb, snapshot };
 }
 

@@ -234,7 +234,7 @@ test("a client that is ahead of a mirror resumes once the mirror has come so far
 });
 
 test("a client that is ahead of the cache itself starts anew", async () => {
-  const { mirror, snapshots } = scene(12);
+  const { mirror, snapshots } = scene();
   const opening = openingFor({ ...testHello("node-1"), resume: { epoch: "e", sequence: 99 } }, mirror);
   await settle();
   snapshots[0]?.resolve(snapshot(1, 10));

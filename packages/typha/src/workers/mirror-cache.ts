@@ -102,8 +102,8 @@ export class MirrorCache implements ServedCache {
     if (crumbs.length > 0) for (const listener of this.#listeners) listener(this.#head);
   }
 
-  async reach(sequence: number): Promise<void> {
-    if (sequence > this.#head.sequence && sequence <= (await this.#options.askHead())) await this.#whenAt(sequence);
+  async catchUp(): Promise<void> {
+    await this.#whenAt(await this.#options.askHead());
   }
 
   async snapshot(newest: boolean = false): Promise<Snapshot> {

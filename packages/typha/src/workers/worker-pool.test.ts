@@ -125,6 +125,7 @@ test("WorkerPool: a worker that ends is started again, its clients resume there,
   await settle();
   const lost = join(all, 2, "node-1");
   const kept = join(all, 1, "node-2");
+  await settle();
   await clock.advance(1000);
   await settle();
   const counted = /bulrush_typha_streams_begun\{syncer="felix",resume="snapshot"\} (\d+)/;
@@ -140,6 +141,7 @@ test("WorkerPool: a worker that ends is started again, its clients resume there,
   await clock.advance(1000);
   await settle();
   const back = join(all, 2, "node-1", { resume: { epoch: "first", sequence: cache.head.sequence - 1 } });
+  await settle();
   await clock.advance(1000);
   await settle();
   assert.equal(begunWith(back), "deltas");

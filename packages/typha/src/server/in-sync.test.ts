@@ -1,0 +1,128 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { setImmediate as turn } from "node:timers/promises";
+import { ManualClock, must } from "@bulrush/base";
+import type { SyncStatus } from "@bulrush/model";
+import { BucketDigests, bucketCountFor, type Hello, hashValue } from "@bulrush/proto";
+import { createMetrics, silentLogger } from "@bulrush/service";
+import fc from "fast-check";
+import { FakeTransport } from "../testing/fake-transport.ts";
+import { memoryServer } from "../testing/memory-server.ts";
+import { threadlessWorkers } from "../testing/threadless-workers.ts";
+import { settingUpdate } from "../testing/updates.ts";
+import { testHello } from "../testing/websocket-client.ts";
+import { WorkerPool } from "../workers/worker-pool.ts";
+import { createServerMetrics } from "./server-metrics.ts";
+import { DEFAULT_SERVER_SETTINGS } from "./settings.ts";
+
+const RUNS = process.env["BULRUSH_LONG_TESTS"] === "1" ? 10_000 : 100;
+/** Event loop turns after which the in-memory server has nothing left to do. */
+const SETTLE_TURNS = 100;
+
+/**
+ * `publish` increments the key `version` and sets the status. `connect` adds a client that is new, resumes by sequence,
+ * resumes by digest, or comes from another server without digests; it holds the version of `behind` publishes ago.
+ */
+type Step =
+  | { readonly publish: SyncStatus }
+  | { readonly connect: "new" | "sequence" | "digest" | "other-epoch"; readonly behind: number }
+  | { readonly turns: number };
+
+const STEP: fc.Arbitrary<Step> = fc.oneof(
+  fc.record({ publish: fc.constantFrom("in-sync", "resync") }),
+  fc.record({ connect: fc.constantFrom("new", "sequence", "digest", "other-epoch"), behind: fc.nat(4) }),
+  fc.record({ turns: fc.nat(12) }),
+);
+
+async function run(steps: readonly Step[], useWorker: boolean): Promise<void> {
+  const clock = new ManualClock(0);
+  const { cache, server } = memoryServer(clock);
+  const threads = threadlessWorkers(clock, () => 0.5);
+  const metrics = createMetrics();
+  const pool = new WorkerPool({
+    count: 1,
+    settings: DEFAULT_SERVER_SETTINGS,
+    streams: [{ cache, upstreamAgeMs: () => 0, reached: () => undefined }],
+    host: "",
+    port: 0,
+    tls: undefined,
+    clock,
+    random: () => 0.5,
+    yieldTurn: () => turn(),
+    logger: silentLogger,
+    metrics,
+    serverMetrics: createServerMetrics(metrics),
+    startThread: threads.startThread,
+    load: () => "null",
+    peerTargets: () => [],
+    sentTo: () => {},
+    onTlsReloaded: () => {},
+  });
+  pool.start();
+
+  // Every publish creates one breadcrumb, so a version is also a sequence number.
+  let version = 0;
+  const clients: { transport: FakeTransport; held: number; required: number }[] = [];
+  for (const step of [IN_SYNC, SETTLE, ...steps, SETTLE]) {
+    if ("turns" in step) for (let i = 0; i < step.turns; i++) await turn();
+    else if ("publish" in step)
+      cache.publish({ updates: [settingUpdate(`version=${++version}@r`)], status: step.publish, nowMs: 0 });
+    else {
+      const held = step.connect === "new" ? 0 : Math.max(1, version - step.behind);
+      const digests = new BucketDigests();
+      digests.add("version", hashValue("version", String(held)));
+      const hello: Partial<Hello> = {
+        new: {},
+        sequence: { resume: { epoch: cache.epoch, sequence: held } },
+        digest: { digests: digests.encode(bucketCountFor(1)) },
+        "other-epoch": { resume: { epoch: "other", sequence: held } },
+      }[step.connect];
+      const name = `client-${clients.length}`;
+      const transport = new FakeTransport(name);
+      (useWorker ? must(threads.workers.get(1), "worker 1").server : server).accept(transport);
+      transport.send({ ...testHello(name), ...hello });
+      clients.push({ transport, held, required: version });
+    }
+  }
+  const received = clients.map((client) => ({ ...client, messages: [...client.transport.messages] }));
+  await pool.close();
+
+  for (let { messages, held, required } of received) {
+    let status: SyncStatus | undefined;
+    for (const message of messages) {
+      for (const { value } of "kvs" in message ? message.kvs : []) {
+        assert.ok(Number(value) >= held, `Rolled back from version ${held} to ${Number(value)}`);
+        held = Number(value);
+      }
+      if (message.type === "status") status = message.status;
+      if (status === "in-sync") assert.ok(held >= required, `In sync at version ${held}; the server had ${required}`);
+    }
+    assert.deepEqual([held, status], [version, cache.head.status]);
+  }
+}
+
+const IN_SYNC: Step = { publish: "in-sync" };
+const RESYNC: Step = { publish: "resync" };
+const SETTLE: Step = { turns: SETTLE_TURNS };
+const NEW: Step = { connect: "new", behind: 0 };
+
+const CASES: Readonly<Record<string, readonly Step[]>> = {
+  "a cached snapshot": [NEW, SETTLE, IN_SYNC, SETTLE, NEW],
+  "a resume by sequence": [IN_SYNC, SETTLE, { connect: "sequence", behind: 1 }],
+  "a resume by digest": [NEW, SETTLE, IN_SYNC, { connect: "digest", behind: 1 }],
+  "replayed status changes": [RESYNC, NEW, SETTLE, IN_SYNC, RESYNC, IN_SYNC, SETTLE, NEW],
+  "a burst of changes": [IN_SYNC, IN_SYNC, IN_SYNC, { connect: "sequence", behind: 3 }],
+  "a move from another server": [NEW, SETTLE, IN_SYNC, { connect: "other-epoch", behind: 0 }],
+};
+
+for (const useWorker of [false, true]) {
+  const title = `${useWorker ? "a connection worker" : "the main thread"} reports in-sync only once the client has caught up`;
+  for (const [name, steps] of Object.entries(CASES))
+    test(`${title}: ${name}`, { timeout: 60_000 }, () => run(steps, useWorker));
+  test(`${title}: random interleavings`, { timeout: 600_000 }, () =>
+    fc.assert(
+      fc.asyncProperty(fc.array(STEP, { maxLength: 25, size: "max" }), (steps) => run(steps, useWorker)),
+      { numRuns: RUNS },
+    ),
+  );
+}
