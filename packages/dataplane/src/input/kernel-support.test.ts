@@ -3,7 +3,17 @@ import { describe, it } from "node:test";
 import type { Statement } from "@bulrush/nftables";
 import type { ToDataplane } from "@bulrush/proto";
 import { FakeHost } from "../testing/fake-host.ts";
-import { IN_SYNC, policy, policyId, profile, rule, workload } from "../testing/messages.ts";
+import {
+  hostEndpoint,
+  IN_SYNC,
+  ipSet,
+  ipSetDelta,
+  policy,
+  policyId,
+  profile,
+  rule,
+  workload,
+} from "../testing/messages.ts";
 import { POD, POLICY, PROFILE, refusal, SET, WORLD } from "../testing/small-world.ts";
 
 const LIMITED = workload("b", {
@@ -32,6 +42,21 @@ describe("KernelSupport", () => {
     asked: readonly ToDataplane[],
     instead: readonly ToDataplane[],
   ])[] = [
+    [
+      "set-dscp",
+      /^warn Ignoring DSCP marks/,
+      [
+        workload("b", { qos_policies: [{ destination: "", dscp: 46 }] }),
+        hostEndpoint("eth0", {
+          name: "eth0",
+          expected_ipv4_addrs: ["192.0.2.1"],
+          qos_policies: [{ destination: "", dscp: 46 }],
+        }),
+        ipSet("all-istio-weps", "IP", "10.65.0.2"),
+        ipSetDelta("all-istio-weps", ["10.65.0.3"], []),
+      ],
+      [workload("b"), hostEndpoint("eth0", { name: "eth0", expected_ipv4_addrs: ["192.0.2.1"] })],
+    ],
     [
       "connlimit",
       /^warn Bounds of connections do not hold/,

@@ -1,13 +1,14 @@
 import { CodedError } from "@bulrush/base";
 import { NftError, type NftConnection, type Statement, type TableRef, Transaction } from "@bulrush/nftables";
 import type { DataplaneRule, DataplaneWorkloadEndpoint, ToDataplane } from "@bulrush/proto";
+import { AMBIENT_SET } from "../render/ambient-dscp.ts";
 import { equals, meta } from "../render/statements.ts";
 import { NO_PACKET } from "./readable-rule.ts";
 
 const PROBE: TableRef = { family: "ip", name: "calico-probe" };
 
 /** What anybody who may write a workload or a policy can ask for, and not every kernel has. */
-type Ability = "connections" | "packets" | "log";
+type Ability = "connections" | "packets" | "log" | "dscp";
 
 /** A rule for each part of the kernel that it needs. */
 const NEEDS: Readonly<Record<Ability, readonly (readonly Statement[])[]>> = {
@@ -17,12 +18,14 @@ const NEEDS: Readonly<Record<Ability, readonly (readonly Statement[])[]>> = {
   ],
   packets: [[{ kind: "limit", rate: 1, unit: "second", burst: 5, over: true }]],
   log: [[{ kind: "log", prefix: "probe", level: "info" }]],
+  dscp: [[{ kind: "set-dscp", family: 4, dscp: 1 }]],
 };
 
 const MISSING: Readonly<Record<Ability, string>> = {
   connections: "Bounds of connections do not hold: this kernel has none (nft_connlimit, nft_reject)",
   packets: "Packet rates do not hold: this kernel has none (nft_limit)",
   log: "Rules that log do nothing: this kernel cannot (nft_log)",
+  dscp: "Ignoring DSCP marks: the kernel refuses to modify packets. Run the agent outside a user namespace.",
 };
 
 const CONTROLS: readonly (readonly [ability: Ability, name: string])[] = (["ingress", "egress"] as const).flatMap(
@@ -52,10 +55,20 @@ export class KernelSupport {
   supported(message: ToDataplane): ToDataplane {
     switch (message.msg) {
       case "WorkloadEndpointUpdate": {
-        const controls = this.#controls(message.endpoint.qos_controls);
-        if (controls === undefined || controls === message.endpoint.qos_controls) return message;
-        return { ...message, endpoint: { ...message.endpoint, qos_controls: controls } };
+        let endpoint = this.#withSupportedDscp(message.endpoint);
+        const controls = this.#controls(endpoint.qos_controls);
+        if (controls !== undefined && controls !== endpoint.qos_controls)
+          endpoint = { ...endpoint, qos_controls: controls };
+        return endpoint === message.endpoint ? message : { ...message, endpoint };
       }
+      case "HostEndpointUpdate": {
+        const endpoint = this.#withSupportedDscp(message.endpoint);
+        return endpoint === message.endpoint ? message : { ...message, endpoint };
+      }
+      case "IPSetUpdate":
+      case "IPSetDeltaUpdate":
+        // The presence of this set enables the rule that marks ambient mesh connections.
+        return message.id === AMBIENT_SET && !this.#has("dscp") ? { msg: "IPSetRemove", id: AMBIENT_SET } : message;
       case "ActivePolicyUpdate": {
         const { inbound_rules, outbound_rules } = message.policy;
         if (!this.#lacksLog(inbound_rules, outbound_rules)) return message;
@@ -69,6 +82,12 @@ export class KernelSupport {
       default:
         return message;
     }
+  }
+
+  #withSupportedDscp<T extends Pick<DataplaneWorkloadEndpoint, "qos_policies">>(endpoint: T): T {
+    return (endpoint.qos_policies?.length ?? 0) === 0 || this.#has("dscp")
+      ? endpoint
+      : { ...endpoint, qos_policies: [] };
   }
 
   #controls(controls: DataplaneWorkloadEndpoint["qos_controls"]): DataplaneWorkloadEndpoint["qos_controls"] {
