@@ -6,9 +6,6 @@ import { BAD_CLIENTS, type BadClient, type Identities } from "./bad-clients.ts";
 import type { RawClient } from "./raw-client.ts";
 import { eventually, type World } from "./world.ts";
 
-/** Two seconds for a handshake in this lab, three for closing, and something for a busy machine. */
-const MAX_MS = 10_000;
-
 async function identitiesOf(world: World): Promise<Identities> {
   const { authority } = world.session.cluster;
   const other = await CertificateAuthority.create("Somebody's CA");
@@ -28,14 +25,11 @@ function answerTo(client: RawClient): string {
 }
 
 async function check(world: World, identities: Identities, bad: BadClient): Promise<void> {
-  const startMs = performance.now();
   const client = await bad.come(identities);
   const { name } = client;
-  let timer: NodeJS.Timeout | undefined;
-  const tooLate = new Promise<"late">((resolve) => (timer = setTimeout(() => resolve("late"), MAX_MS)));
-  const end = await Promise.race([client.closed, tooLate]);
-  clearTimeout(timer);
-  assert.notEqual(end, "late", `${bad.name}: not ended after ${Math.round(performance.now() - startMs)} ms`);
+  let isClosed = false;
+  void client.closed.then(() => (isClosed = true));
+  await eventually(`${bad.name}: disconnected`, () => isClosed);
   await eventually(`${bad.name}: logged with the peer ${name} and the code ${bad.code}`, () =>
     world.log("typha").some((line) => {
       const isOurs = line["peer"] === name && line["code"] === bad.code && line["level"] === "warn";

@@ -16,7 +16,7 @@ function findBrowser(): string | undefined {
 /** False with CI=true: there it must be found, or the test fails. */
 export function skipWithoutBrowser(): string | false {
   if (process.env["CI"] === "true" || findBrowser() !== undefined) return false;
-  return "[binary] no Chromium; apt-get install chromium";
+  return "no Chromium; apt-get install chromium";
 }
 
 interface Answer {

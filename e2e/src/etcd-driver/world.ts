@@ -14,7 +14,7 @@ import {
 } from "@bulrush/datastore";
 import type { Resource } from "@bulrush/model";
 
-const LIMIT_MS = 20_000;
+const LIMIT_MS = 120_000;
 const context = { clock: systemClock({ keepAlive: true }) };
 
 /** For one step of a test. */

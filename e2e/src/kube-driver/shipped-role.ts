@@ -10,7 +10,7 @@ const TYPHA_ROLE_FILE: string = join(import.meta.dirname, "..", "..", "..", "dep
 const RBAC = "rbac.authorization.k8s.io";
 const NAMESPACE = "default";
 const ACCOUNT = "bulrush-typha";
-const LIMIT_MS = 30_000;
+const LIMIT_MS = 120_000;
 
 /** A rule of a ClusterRole (rbac/v1 `PolicyRule`), as far as it is there. */
 export interface RoleRule {

@@ -98,10 +98,10 @@ export function kubeBinaries(): KubeBinaries {
 }
 
 /**
- * The `skip` of a test that needs a real kube-apiserver or etcd: false where they are there, else the typed reason.
+ * The `skip` of a test that needs a real kube-apiserver or etcd: false where they are there, else the reason.
  * With CI=true nothing is skipped, so that such a test fails where the binaries are missing.
  */
 export function skipWithoutKube(): string | false {
   if (process.env["CI"] === "true" || findKubeBinaries() !== undefined) return false;
-  return `[binary] kube-apiserver and etcd are not built; ${HOW} (needs Go, about 5 minutes)`;
+  return `kube-apiserver and etcd are not built; ${HOW} (needs Go, about 5 minutes)`;
 }

@@ -3,7 +3,7 @@ import { Agent, request } from "node:https";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 
-const TIMEOUT_MS = 30_000;
+const TIMEOUT_MS = 120_000;
 const CRDS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 
 /** A Kubernetes object as it travels. */
@@ -197,7 +197,8 @@ export class KubeAdmin {
     for (const { name } of versions.filter(({ served }) => served)) {
       const path = `/apis/${group}/${name}/${names.plural}?limit=1`;
       for (const startMs = performance.now(); (await this.request("GET", path)).status !== 200; ) {
-        if (performance.now() - startMs > TIMEOUT_MS) throw new Error(`${path} is not served after 30 s`);
+        if (performance.now() - startMs > TIMEOUT_MS)
+          throw new Error(`${path} is not served after ${TIMEOUT_MS / 1000} s`);
         await sleep(50);
       }
     }

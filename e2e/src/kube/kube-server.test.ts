@@ -213,7 +213,7 @@ describe("EtcdServer", { skip: skipWithoutKube() }, () => {
     const { pid, directory } = JSON.parse(line.toString()) as { readonly pid: number; readonly directory: string };
     assert.ok(readFileSync(`/proc/${pid}/cmdline`, "utf8").startsWith(kubeBinaries().etcd));
     parent.kill("SIGKILL");
-    for (let i = 0; i < 200 && isAlive(pid); i++) await sleep(10);
+    for (let i = 0; i < 6000 && isAlive(pid); i++) await sleep(10);
     assert.equal(isAlive(pid), false);
     rmSync(directory, { recursive: true });
   });

@@ -9,5 +9,5 @@ export function labTests(file: string, define: () => void): void {
     prepareLab();
     define();
   };
-  kernelTests(file, defineInLab, PID_NAMESPACE);
+  kernelTests(file, defineInLab, { unshare: PID_NAMESPACE });
 }

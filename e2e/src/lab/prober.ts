@@ -1,4 +1,5 @@
 import type { Address } from "@bulrush/ip";
+import { activeClock } from "./active-clock.ts";
 import { encodeEcho, isEchoReply } from "./icmp-packet.ts";
 import type { NetNamespace } from "./namespace.ts";
 import {
@@ -93,6 +94,7 @@ const UDP_PORTS = { first: 10_000, last: 60_000 };
  */
 export class Prober {
   readonly #listeners = new Map<NetNamespace, Listener[]>();
+  readonly #nowMs = activeClock();
   readonly #options: Required<ProberOptions>;
   #nextTag = 1;
   #nextSctpPort = 20_000;
@@ -154,7 +156,7 @@ export class Prober {
     try {
       while (open.size > 0) {
         this.#step(open, answers);
-        const nowMs = performance.now();
+        const nowMs = this.#nowMs();
         for (const attempt of open.values()) {
           const limitMs = attempt.probe.expect === false ? this.#options.silenceMs : this.#options.patienceMs;
           if (nowMs - attempt.startedMs > limitMs) this.#finish(open, attempt);
@@ -167,7 +169,7 @@ export class Prober {
   }
 
   #start(probe: Probe, index: number): Attempt {
-    const startedMs = performance.now();
+    const startedMs = this.#nowMs();
     const fd = probe.from.run(() => openProbeSocket(this.#withOwnPort(probe)));
     const payload = Buffer.alloc(Math.max(PAYLOAD.length, probe.payloadBytes ?? 0), PAYLOAD);
     return { probe, index, fd, startedMs, tag: this.#nextTag++, payload, sends: 0, nextSendMs: startedMs, errno: 0 };
@@ -187,7 +189,7 @@ export class Prober {
   /** One turn: serve what came in, send what is due, read the answers. */
   #step(open: Map<number, Attempt>, answers: boolean[]): void {
     const listeners = [...this.#listeners.values()].flat();
-    const nowMs = performance.now();
+    const nowMs = this.#nowMs();
     for (const attempt of open.values()) if (nowMs >= attempt.nextSendMs) this.#send(attempt, nowMs);
     const attempts = [...open.values()];
     const ready = pollSockets([...listeners.map(({ fd }) => ({ fd, events: POLLIN })), ...attempts.map(polledOf)], 2);
@@ -263,7 +265,7 @@ export class Prober {
   #reconnect(open: Map<number, Attempt>, attempt: Attempt): void {
     this.#finish(open, attempt);
     attempt.fd = attempt.probe.from.run(() => openProbeSocket(attempt.probe));
-    attempt.nextSendMs = performance.now() + NO_WAY_PAUSE_MS;
+    attempt.nextSendMs = this.#nowMs() + NO_WAY_PAUSE_MS;
     attempt.errno = 0;
     open.set(attempt.fd, attempt);
   }

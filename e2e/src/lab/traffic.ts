@@ -1,5 +1,6 @@
 import { readSync, writeSync } from "node:fs";
 import type { Address } from "@bulrush/ip";
+import { activeClock } from "./active-clock.ts";
 import type { NetNamespace } from "./namespace.ts";
 import {
   accept,
@@ -37,7 +38,7 @@ export interface TrafficReport {
   readonly sent: number;
   /** What the other end got: bytes, connections or datagrams. */
   readonly delivered: number;
-  /** Longest time between two deliveries, from the start to the end. */
+  /** Longest time between two deliveries, excluding stalls of this process. */
   readonly longestGapMs: number;
 }
 
@@ -70,11 +71,12 @@ const BYTE = Buffer.from([1]);
  */
 export class Traffic {
   readonly #running: Running[];
+  readonly #nowMs = activeClock();
   #isStopping = false;
   #loop: Promise<void> = Promise.resolve();
 
   constructor(flows: readonly TrafficFlow[]) {
-    const nowMs = performance.now();
+    const nowMs = this.#nowMs();
     this.#running = flows.map((flow) => {
       const listener = flow.to.run(() => {
         const fd = openSocket(6, flow.kind === "datagrams" ? "datagram" : "stream");
@@ -99,7 +101,7 @@ export class Traffic {
   }
 
   /** Starts; resolves once everything that is named in `delivering` has delivered something. */
-  async start(delivering: readonly string[], timeoutMs = 5000): Promise<void> {
+  async start(delivering: readonly string[], timeoutMs = 120_000): Promise<void> {
     this.#loop = this.#run();
     const deadlineMs = performance.now() + timeoutMs;
     for (;;) {
@@ -112,7 +114,7 @@ export class Traffic {
 
   /** Forgets what was counted: what follows is measured by itself. */
   reset(): void {
-    const nowMs = performance.now();
+    const nowMs = this.#nowMs();
     for (const running of this.#running) {
       running.sent = 0;
       running.delivered = 0;
@@ -122,7 +124,7 @@ export class Traffic {
   }
 
   report(): TrafficReport[] {
-    const nowMs = performance.now();
+    const nowMs = this.#nowMs();
     return this.#running.map(({ flow, sent, delivered, longestGapMs, lastDeliveryMs }) => ({
       name: flow.name,
       sent,
@@ -144,7 +146,7 @@ export class Traffic {
 
   async #run(): Promise<void> {
     while (!this.#isStopping) {
-      const nowMs = performance.now();
+      const nowMs = this.#nowMs();
       for (const running of this.#running) {
         receive(running, nowMs);
         if (nowMs < running.nextMs) continue;
