@@ -93,10 +93,9 @@ kernelTests(import.meta.filename, () => {
       const dataplane = startKernelDataplane({ NftablesFilterDenyAction: action });
       await dataplane.send(encapsulation({ vxlan_enabled: true, vxlan_enabled_v6: true }), IN_SYNC);
       for (const address of [HOST, HOST6]) {
-        let seen = await knock(address);
-        // The kernel limits how many such answers it gives.
-        for (let tries = 0; tries < 30 && seen !== outcome; tries++) seen = await knock(address);
-        assert.equal(seen, outcome, address);
+        // The kernel rate-limits ICMP errors, so a rejection can take several datagrams.
+        if (outcome === "refused") await until(`${address} rejects`, async () => (await knock(address)) === outcome);
+        else assert.equal(await knock(address), outcome, address);
       }
       await dataplane.stop();
     });

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { release } from "node:os";
 import { after, before, it } from "node:test";
-import { kernelTests } from "@bulrush/netlink/testing";
+import { kernelTests, skipWithoutDscp } from "@bulrush/netlink/testing";
 import type { ToDataplane } from "@bulrush/proto";
 import { type KernelDataplane, startKernelDataplane, until } from "../testing/kernel-dataplane.ts";
 import { KernelLab } from "../testing/kernel-lab.ts";
@@ -22,14 +22,14 @@ const FLOWTABLE = `table ip probe {
  */
 function whyNoFlowtables(): string | undefined {
   const [major = 0, minor = 0] = release().split(/[.-]/).map(Number);
-  if (major < 6 || (major === 6 && minor < 4)) return "no deletion of flows that are in a flow table";
+  if (major < 6 || (major === 6 && minor < 4)) return "kernels before 6.4 cannot delete offloaded flows";
   const { status, stderr } = spawnSync("nft", ["-c", "-f", "-"], { encoding: "utf8", input: FLOWTABLE });
   if (status === 0) return undefined;
   assert.match(stderr, /No such file or directory|not supported/);
-  return "no flow tables";
+  return "this kernel has no flow tables";
 }
 
-kernelTests(import.meta.filename, () => {
+function defineTests(): void {
   const why = whyNoFlowtables();
   let lab: KernelLab;
   let dataplane: KernelDataplane;
@@ -68,15 +68,16 @@ kernelTests(import.meta.filename, () => {
     await dataplane.stop();
   });
 
-  if (why !== undefined) {
-    it(`[kernel] ${why}: the dataplane does without, and is in sync`, async () => {
-      await until("the dataplane has done what it can", () => dataplane.status()?.phase === "in-sync");
-      assert.deepEqual(dataplane.kernel.nft.flowtables("ip", "calico"), []);
-    });
-    return;
-  }
+  it("reaches in-sync on a kernel without usable flow tables", {
+    skip: why === undefined && "this kernel has flow tables",
+  }, async () => {
+    await until("the dataplane has done what it can", () => dataplane.status()?.phase === "in-sync");
+    assert.deepEqual(dataplane.kernel.nft.flowtables("ip", "calico"), []);
+  });
 
-  it("N20: a flow goes past the rules where they can; a bound brings it back, unbroken, and it goes past them again after", async () => {
+  it("offloads a flow, and returns it to the rules while a QoS limit applies", {
+    skip: why ?? skipWithoutDscp(),
+  }, async () => {
     send = await lab.openConnection("ext", A, 80);
     assert.deepEqual(dataplane.kernel.nft.flowtables("ip", "calico")[0]?.devices.toSorted(), ["calia", "eth0"]);
     await untilRiding(true);
@@ -94,4 +95,6 @@ kernelTests(import.meta.filename, () => {
     await dataplane.send(pod({ state: "inactive" }));
     assert.equal(await send("word"), "", "a workload that is down by its owner's wish is cut off");
   });
-});
+}
+
+kernelTests(import.meta.filename, defineTests, { keepRoot: true });

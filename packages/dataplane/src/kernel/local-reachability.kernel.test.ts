@@ -73,11 +73,8 @@ kernelTests(import.meta.filename, () => {
     await dataplane.stop();
   });
 
-  /** On a busy machine not with the first try. */
-  const connects = async (address: string): Promise<void> => {
-    for (let tries = 0; tries < 40; tries++) if ((await lab.connect("ext", address, 80)) === "connected") return;
-    assert.fail(`There is no connection to ${address}`);
-  };
+  const connects = (address: string): Promise<void> =>
+    until(`${address} is reachable`, async () => (await lab.connect("ext", address, 80)) === "connected");
   const found = (address: string): string =>
     lab
       .run("ip -n ext neigh")

@@ -59,10 +59,7 @@ kernelTests(import.meta.filename, () => {
     lab.run("ip link set calinew up");
     await dataplane.send(pod(name, index, "calinew"));
     await until("the route is by the new name", () => lab.run("ip route").includes(`${addressOf(index)} dev calinew`));
-    let outcome = "";
-    for (let tries = 0; tries < 20 && outcome !== "connected"; tries++)
-      outcome = await lab.connect("ext", addressOf(index), 80);
-    assert.equal(outcome, "connected");
+    await until("the pod is reachable", async () => (await lab.connect("ext", addressOf(index), 80)) === "connected");
     assert.equal(await lab.connect("ext", addressOf(index), 81), "silence");
   });
 });

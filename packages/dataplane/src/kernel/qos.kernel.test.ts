@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { after, before, beforeEach, it } from "node:test";
-import { kernelTests } from "@bulrush/netlink/testing";
+import { kernelTests, skipWithoutDscp } from "@bulrush/netlink/testing";
 import type { ToDataplane } from "@bulrush/proto";
 import { type KernelDataplane, startKernelDataplane, until } from "../testing/kernel-dataplane.ts";
 import { KernelLab } from "../testing/kernel-lab.ts";
@@ -31,7 +31,7 @@ socket.on("data", (data) => {
 });
 `;
 
-kernelTests(import.meta.filename, () => {
+function defineTests(): void {
   let lab: KernelLab;
   let dataplane: KernelDataplane;
 
@@ -71,9 +71,7 @@ kernelTests(import.meta.filename, () => {
     assert.equal(await lab.connect("ext", A, 80), "refused");
     assert.equal(await lab.connect(undefined, A, 80), "connected", "the host's own connections are not forwarded");
     lab.endPrograms("ext");
-    let outcome = "refused";
-    for (let tries = 0; tries < 50 && outcome !== "connected"; tries++) outcome = await lab.connect("ext", A, 80);
-    assert.equal(outcome, "connected");
+    await until("a connection is accepted", async () => (await lab.connect("ext", A, 80)) === "connected");
   });
 
   it("P37: knows the connections that there are when policy changes", async () => {
@@ -146,7 +144,9 @@ kernelTests(import.meta.filename, () => {
       assert.match(queues, direction === "ingress" ? /tbf .* dev calia root/ : /tbf .* dev bwcali[0-9a-f]{9} root/);
       const port = direction === "ingress" ? "9001" : "9002";
       const tookMs = Number(
-        execFileSync("ip", ["netns", "exec", "a", process.execPath, "-e", ECHOED, EXT, port, String(SENT_BYTES)]),
+        execFileSync("ip", ["netns", "exec", "a", process.execPath, "-e", ECHOED, EXT, port, String(SENT_BYTES)], {
+          timeout: 120_000,
+        }),
       );
       assert.ok(tookMs >= LEAST_MS * 0.9, `${tookMs} ms for what takes ${LEAST_MS} ms`);
       await dataplane.send(pod());
@@ -168,12 +168,14 @@ kernelTests(import.meta.filename, () => {
       }),
     );
     const words = ["netns", "exec", "a", process.execPath, "-e", ECHOED, EXT, "9003", String(SENT_BYTES)];
-    const tookMs = Number(execFileSync("ip", words));
+    const tookMs = Number(execFileSync("ip", words, { timeout: 120_000 }));
     assert.ok(tookMs >= peakMs * 0.9, `${tookMs} ms for what takes ${peakMs} ms`);
     await dataplane.send(pod());
   });
 
-  it("marks the first packet of a connection between two pods of an ambient mesh, and nothing else", async () => {
+  it("marks the first packet of a connection between two pods of an ambient mesh, and nothing else", {
+    skip: skipWithoutDscp(),
+  }, async () => {
     lab.run(
       "ip netns exec a nft -f -",
       `table ip probe { chain c { type filter hook input priority 0;
@@ -196,7 +198,9 @@ kernelTests(import.meta.filename, () => {
     await dataplane.send({ msg: "IPSetRemove", id: "all-istio-weps" }, workloadRemove("b"));
   });
 
-  it("P35, defect d: marks what leaves the cluster, of each address of the endpoint, and nothing else", async () => {
+  it("P35, defect d: marks what leaves the cluster, of each address of the endpoint, and nothing else", {
+    skip: skipWithoutDscp(),
+  }, async () => {
     const more = "10.65.0.9";
     lab.run(`ip -n a addr add ${more}/32 dev eth0`);
     lab.run(
@@ -216,4 +220,6 @@ kernelTests(import.meta.filename, () => {
     await until("both have come unmarked", () => (marked()[1] ?? 0) >= before + 2);
     assert.equal(marked()[0], 2);
   });
-});
+}
+
+kernelTests(import.meta.filename, defineTests, { keepRoot: true });

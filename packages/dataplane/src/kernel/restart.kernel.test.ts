@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import { after, before, it } from "node:test";
-import { kernelTests } from "@bulrush/netlink/testing";
+import { kernelTests, skipWithoutDscp } from "@bulrush/netlink/testing";
 import type { ToDataplane } from "@bulrush/proto";
 import { type KernelDataplane, startKernelDataplane, until } from "../testing/kernel-dataplane.ts";
 import { KernelLab } from "../testing/kernel-lab.ts";
@@ -11,7 +11,7 @@ import { transcriptInput } from "../testing/transcript.ts";
 const FOLDER = new URL("../../testdata/render/", import.meta.url);
 
 /** The worlds of the transcripts have every kind of rule, set, map and table that there is. */
-kernelTests(import.meta.filename, () => {
+function defineTests(): void {
   let lab: KernelLab;
 
   before(() => {
@@ -35,9 +35,11 @@ kernelTests(import.meta.filename, () => {
     return [nftTransactions, routeWrites, ...Object.values(drift)];
   };
 
-  for (const file of readdirSync(FOLDER).filter((name) => name.endsWith(".txt")))
-    it(`a restart writes nothing with the rules of ${file}`, async () => {
-      const { messages, settings } = transcriptInput(readFileSync(new URL(file, FOLDER), "utf8"));
+  for (const file of readdirSync(FOLDER).filter((name) => name.endsWith(".txt"))) {
+    const transcript = readFileSync(new URL(file, FOLDER), "utf8");
+    const skip = transcript.includes("dscp set") && skipWithoutDscp();
+    it(`a restart writes nothing with the rules of ${file}`, { skip }, async () => {
+      const { messages, settings } = transcriptInput(transcript);
       const texts = Object.fromEntries(settings);
       const first = await run(texts, messages);
       const written = counters(first);
@@ -49,4 +51,7 @@ kernelTests(import.meta.filename, () => {
       assert.equal(second.kernel.nft.generation(), generation);
       await second.stop();
     });
-});
+  }
+}
+
+kernelTests(import.meta.filename, defineTests, { keepRoot: true });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { after, afterEach, before, it } from "node:test";
-import { kernelTests } from "@bulrush/netlink/testing";
+import { kernelTests, skipWithoutDscp } from "@bulrush/netlink/testing";
 import type { ToDataplane } from "@bulrush/proto";
 import { type KernelDataplane, startKernelDataplane, until } from "../testing/kernel-dataplane.ts";
 import { KernelLab } from "../testing/kernel-lab.ts";
@@ -15,7 +15,7 @@ const EXT6 = "fd07::2";
 const FORGED6 = "fd65::99";
 const P = policyId("np/default/p");
 
-kernelTests(import.meta.filename, () => {
+function defineTests(): void {
   let lab: KernelLab;
   let dataplane: KernelDataplane;
 
@@ -71,7 +71,9 @@ kernelTests(import.meta.filename, () => {
     assert.equal(await lab.connect("ext", A, 80), "connected");
   });
 
-  it("P35: packets that leave the cluster have their DSCP in both families, also behind a translated source", async () => {
+  it("P35: packets that leave the cluster have their DSCP in both families, also behind a translated source", {
+    skip: skipWithoutDscp(),
+  }, async () => {
     lab.run(
       "ip netns exec ext nft -f -",
       `table ip probe { chain c { type filter hook input priority 0;
@@ -96,4 +98,6 @@ kernelTests(import.meta.filename, () => {
         return marked(family);
       });
   });
-});
+}
+
+kernelTests(import.meta.filename, defineTests, { keepRoot: true });

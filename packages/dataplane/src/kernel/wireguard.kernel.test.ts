@@ -59,11 +59,8 @@ kernelTests(import.meta.filename, () => {
   const plainPackets = (): number =>
     Number(dataplane.kernel.nft.readTable("ip", "probe")?.chains.get("in")?.rules[0]?.counter?.packets ?? 0n);
 
-  /** From the other host to the pod. On a busy machine not with the first try. */
-  const connects = async (): Promise<void> => {
-    for (let tries = 0; tries < 40; tries++) if ((await lab.connect("ext", POD, 80)) === "connected") return;
-    assert.fail("There is no connection to the pod");
-  };
+  const connects = (): Promise<void> =>
+    until(`${POD} is reachable`, async () => (await lab.connect("ext", POD, 80)) === "connected");
 
   before(async () => {
     lab = new KernelLab();
@@ -90,20 +87,21 @@ kernelTests(import.meta.filename, () => {
     await dataplane.stop();
   });
 
-  if (!hasWireguard) {
-    it("[kernel] no wireguard device: packets go as they are", async () => {
-      await until("the dataplane has done what it can", () => dataplane.status()?.phase === "in-sync");
-      assert.deepEqual(
-        dataplane.kernel.routes.rules(4).filter(({ table }) => table === 1),
-        [],
-      );
-      await connects();
-      assert.ok(plainPackets() > 0);
-    });
-    return;
-  }
+  it("sends packets unencrypted on a kernel without WireGuard", {
+    skip: hasWireguard && "this kernel has WireGuard",
+  }, async () => {
+    await until("the dataplane has done what it can", () => dataplane.status()?.phase === "in-sync");
+    assert.deepEqual(
+      dataplane.kernel.routes.rules(4).filter(({ table }) => table === 1),
+      [],
+    );
+    await connects();
+    assert.ok(plainPackets() > 0);
+  });
 
-  it("V9: what goes to a host with a key is encrypted, both ways, and a change from outside is put right", async () => {
+  it("encrypts traffic with a host that has a key, and repairs external changes", {
+    skip: !hasWireguard && "this kernel has no WireGuard",
+  }, async () => {
     await until("the device has a key", () => ownKey() !== "");
     // The other host, by hand.
     const routes = openRouteConnection({ namespace: FAR_NAMESPACE });

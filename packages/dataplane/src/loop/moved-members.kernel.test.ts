@@ -16,9 +16,8 @@ import { planQuietly, planTakeover, standbyOf } from "./table-swap.ts";
 const SOURCE = "10.65.0.2";
 const TARGET = "10.65.0.3";
 const P = policyId("np/default/p");
-/** Without care for what moves, some packets slip through in so many batches of so much time. */
-const LEAST = { batches: 300, ms: 2000 } as const;
-const LONGEST_MS = 20_000;
+/** A non-atomic update leaks within this many batches and packets. */
+const LEAST = { batches: 300, packets: 50_000n } as const;
 
 /**
  * Packets as fast as they come, from an address that is denied at all times, while the kernel's sets that say so change.
@@ -94,16 +93,13 @@ kernelTests(import.meta.filename, () => {
   /** Goes to and fro between two states, and says what got through. */
   const toAndFro = async (there: readonly ToDataplane[], back: readonly ToDataplane[]): Promise<void> => {
     const before = counts();
-    const startMs = performance.now();
     let batches = 0;
-    for (let ms = 0; ms < LONGEST_MS && (ms < LEAST.ms || batches < LEAST.batches); batches++) {
-      ms = performance.now() - startMs;
+    for (; batches < LEAST.batches || counts().came < before.came + LEAST.packets; batches++) {
       await program(...(batches % 2 === 0 ? there : back));
       if (batches % 50 === 0) await new Promise((resolve) => setImmediate(resolve));
     }
     if (batches % 2 === 1) await program(...back);
     const after = counts();
-    assert.ok(after.came > before.came + 1000n, "too few packets to prove anything");
     assert.equal(after.passed - before.passed, 0n, `packets got through in ${batches} batches`);
   };
 
@@ -133,9 +129,8 @@ kernelTests(import.meta.filename, () => {
     const wanted = [...managers.tables.values()].map((table) => table.state());
     const standby = wanted.map(standbyOf);
     const before = counts();
-    const startMs = performance.now();
     // One batch that deletes and adds the table lets some through in so many tries.
-    for (let rounds = 0; rounds < 60 && performance.now() - startMs < LONGEST_MS; rounds++) {
+    for (let rounds = 0; rounds < 60 || counts().came < before.came + LEAST.packets; rounds++) {
       nft.run(planQuietly(standby));
       nft.run(planTakeover(standby, wanted));
       nft.run(planQuietly(wanted));
@@ -143,7 +138,6 @@ kernelTests(import.meta.filename, () => {
       await new Promise((resolve) => setImmediate(resolve));
     }
     const after = counts();
-    assert.ok(after.came > before.came + 1000n, "too few packets to prove anything");
     assert.equal(after.passed - before.passed, 0n, "packets got through");
   });
 });

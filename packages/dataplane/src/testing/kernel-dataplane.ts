@@ -16,7 +16,7 @@ export interface KernelDataplane {
   readonly flows: FlowRecord[];
   /** As last told. */
   readonly status: () => DataplaneStatus | undefined;
-  /** Sends, and waits until rules and sets of all of it are in the kernel. */
+  /** Sends messages and waits until their rules and sets are in the kernel. Rejects after a fatal dataplane error. */
   readonly send: (...messages: readonly ToDataplane[]) => Promise<void>;
   readonly stop: () => Promise<void>;
 }
@@ -26,19 +26,26 @@ export function startKernelDataplane(settings: Readonly<Record<string, string>> 
   const flows: FlowRecord[] = [];
   let status: DataplaneStatus | undefined;
   let sequence = 0;
-  let onApplied: (sequence: number) => void = () => undefined;
+  const waiting = new Map<number, () => void>();
+  const fatal = Promise.withResolvers<never>();
   const dataplane: DataplaneHandle = createDataplane({
     settings: new Map(Object.entries(settings)),
     kernel,
     clock: systemClock({ keepAlive: true }),
     random: testRandom,
     events: {
-      onApplied: (done) => onApplied(done),
+      onApplied: (done) => {
+        for (const [wanted, resolve] of waiting) if (done >= wanted) resolve();
+      },
       onStatus: (next) => {
         status = next;
       },
       onFlows: (batch) => flows.push(...batch.flows),
-      onFatal: (error) => assert.fail(error),
+      onFatal: (error) => {
+        fatal.reject(error);
+        // Also fails the file when no send() is waiting.
+        assert.fail(error);
+      },
     },
   });
   return {
@@ -47,14 +54,11 @@ export function startKernelDataplane(settings: Readonly<Record<string, string>> 
     status: () => status,
     async send(...messages) {
       const wanted = ++sequence;
-      const applied = new Promise<void>((resolve) => {
-        onApplied = (done) => {
-          if (done >= wanted) resolve();
-        };
-      });
-      await dataplane.send(messages);
+      const applied = new Promise<void>((resolve) => waiting.set(wanted, resolve));
+      await Promise.race([fatal.promise, dataplane.send(messages)]);
       dataplane.mark(wanted);
-      await applied;
+      await Promise.race([fatal.promise, applied]);
+      waiting.delete(wanted);
     },
     async stop() {
       await dataplane.stop();
@@ -63,20 +67,17 @@ export function startKernelDataplane(settings: Readonly<Record<string, string>> 
   };
 }
 
-/**
- * Asks every 20 ms, for as long as 2 minutes of such pauses. For what the kernel tells in its own time. A question that
- * throws, as a command does that finds nothing, is answered with no.
- */
-export async function until(what: string, isSo: () => boolean): Promise<void> {
+/** Polls `condition` until it holds, and fails after 2 minutes. A condition that throws counts as false. */
+export async function until(what: string, condition: () => boolean | Promise<boolean>): Promise<void> {
   let error: unknown;
-  for (let tries = 0; tries < 6000; tries++) {
+  for (const deadlineMs = performance.now() + 120_000; performance.now() < deadlineMs; ) {
     try {
-      if (isSo()) return;
+      if (await condition()) return;
       error = undefined;
     } catch (failure) {
       error = failure;
     }
     await new Promise((resolve) => setTimeout(resolve, 20));
   }
-  assert.fail(new Error(`It does not come about that ${what}`, { cause: error }));
+  assert.fail(new Error(`Timed out waiting until ${what}`, { cause: error }));
 }

@@ -1,17 +1,25 @@
-import { type ChildProcess, execFile, execFileSync, spawn } from "node:child_process";
+import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdirSync, writeSync } from "node:fs";
+import { Socket } from "node:net";
+import type { Readable } from "node:stream";
 import { bindFd, closeFd, openSocketFd, SOCKET } from "@bulrush/netlink";
 
 /** How a connection attempt ended: made, refused by an answer, or no answer. */
 export type Outcome = "connected" | "refused" | "silence";
 
+/** socket(2) */
+const AF_INET = 2;
+const AF_INET6 = 10;
+const SOCK_STREAM = 1;
 /** packet(7): `struct sockaddr_ll` has 20 bytes. */
 const AF_PACKET = 17;
 const SOCKADDR_LL_BYTES = 20;
 
-/** Silence for this long, counted from when the connecting program is up, is taken for a dropped packet. */
+/** Time without a reply after which a SYN counts as dropped. Covers one retransmission. */
 const PATIENCE_MS = 1500;
+const ECHO_PATIENCE_MS = 3000;
+const COMMAND_TIMEOUT_MS = 60_000;
 const GATEWAY = "169.254.1.1";
 /** The link-local address of a host side's MAC address (RFC 4291, appendix A). */
 const GATEWAY_6 = "fe80::ecee:eeff:feee:eeee";
@@ -28,8 +36,11 @@ for (const port of ports)
 /** Keeps one connection open: each line on stdin is sent, and the echo is printed. */
 const CLIENT = `
 const [address, port] = process.argv.slice(1);
-const socket = require("node:net").connect({ host: address, port: Number(port) }, () => console.log("open"));
-socket.on("data", (data) => process.stdout.write(data)).on("error", () => {});
+const socket = require("node:net").connect({ host: address, port: Number(port) }, () => {
+  socket.on("error", () => {});
+  console.log("open");
+});
+socket.on("data", (data) => process.stdout.write(data));
 process.stdin.on("data", (data) => socket.write(data));
 `;
 
@@ -60,7 +71,7 @@ socket.on("error", () => {}).bind(burst);
 /** An open UDP socket of a pod or machine. */
 export interface DatagramSocket {
   readonly send: (address: string, port: number, word: string) => void;
-  /** The next word that comes; "" when none comes for a second. */
+  /** The next word that comes; "" when none comes for 3 seconds. */
   readonly receive: () => Promise<string>;
 }
 
@@ -95,7 +106,7 @@ export class KernelLab {
   /** A command of words without quotes. Throws when it fails. */
   run(command: string, input = ""): string {
     const [program = "", ...words] = command.split(" ");
-    return execFileSync(program, words, { encoding: "utf8", input });
+    return execFileSync(program, words, { encoding: "utf8", input, timeout: COMMAND_TIMEOUT_MS });
   }
 
   /** Programs foreign rules in nft's own syntax. */
@@ -179,33 +190,26 @@ export class KernelLab {
   /** Echo servers on TCP ports; undefined for the host. */
   async serve(name: string | undefined, ...ports: readonly number[]): Promise<void> {
     const server = this.#spawn(name, process.execPath, ["-e", SERVER, ...ports.map(String)]);
-    await once(server.stdout ?? server, "data");
+    await started(server, `TCP server on ${ports.join(", ")}`);
   }
 
   /** A connection that stays: sends a word and resolves with the echo, or with "" when none comes. */
   async openConnection(name: string, address: string, port: number): Promise<(word: string) => Promise<string>> {
     const client = this.#spawn(name, process.execPath, ["-e", CLIENT, address, String(port)]);
-    const { stdout } = client;
-    if (stdout === null) throw new Error("No output of the client");
-    await once(stdout, "data");
-    return async (word) => {
+    const stdout = await started(client, `Connection from ${name} to ${address}:${port}`);
+    return (word) => {
       client.stdin?.write(word);
-      const timer = AbortSignal.timeout(3000);
-      const [data] = await once(stdout, "data", { signal: timer }).catch(() => [""]);
-      return String(data);
+      return nextOutput(stdout);
     };
   }
 
   async openDatagrams(name: string, address: string, port: number): Promise<DatagramSocket> {
     const peer = this.#spawn(name, process.execPath, ["-e", DATAGRAMS, address, String(port)]);
-    const { stdout } = peer;
-    if (stdout === null) throw new Error("No output of the socket");
-    const receive = async (): Promise<string> => {
-      const [data] = await once(stdout, "data", { signal: AbortSignal.timeout(3000) }).catch(() => [""]);
-      return String(data);
+    const stdout = await started(peer, `UDP socket on ${address}:${port}`);
+    return {
+      receive: () => nextOutput(stdout),
+      send: (to, toPort, word) => peer.stdin?.write(`${to} ${toPort} ${word}\n`),
     };
-    await once(stdout, "data");
-    return { receive, send: (to, toPort, word) => peer.stdin?.write(`${to} ${toPort} ${word}\n`) };
   }
 
   /** UDP datagrams as fast as they go, until the lab closes. */
@@ -215,24 +219,21 @@ export class KernelLab {
 
   /** Tries a TCP connection from a pod, from "ext", or (undefined) from the host. */
   async connect(name: string | undefined, address: string, port: number): Promise<Outcome> {
-    const script = `echo up; exec 3<>/dev/tcp/${address}/${port}`;
-    const words = ["bash", "-c", script];
-    const [program = "", ...rest] = name === undefined ? words : ["ip", "netns", "exec", name, ...words];
-    return new Promise((resolve) => {
-      let isSilent = false;
-      let timer: NodeJS.Timeout | undefined;
-      const child = execFile(program, rest, (error) => {
-        clearTimeout(timer);
-        if (isSilent) resolve("silence");
-        else resolve(error === null ? "connected" : "refused");
-      });
-      child.stdout?.once("data", () => {
-        timer = setTimeout(() => {
-          isSilent = true;
-          child.kill("SIGKILL");
-        }, PATIENCE_MS);
-      });
+    // The kernel completes the handshake by itself, so the outcome does not depend on when a process is scheduled.
+    const fd = openSocketFd({
+      domain: address.includes(":") ? AF_INET6 : AF_INET,
+      type: SOCK_STREAM,
+      protocol: 0,
+      ...(name !== undefined && { namespace: `/run/netns/${name}` }),
     });
+    const socket = new Socket({ fd, readable: false }).connect(port, address);
+    try {
+      return (await eventWithin(socket, "connect", PATIENCE_MS)) === undefined ? "silence" : "connected";
+    } catch {
+      return "refused";
+    } finally {
+      socket.destroy();
+    }
   }
 
   close(): void {
@@ -244,5 +245,38 @@ export class KernelLab {
     const child = spawn(all[0] ?? "", all.slice(1), { stdio: ["pipe", "pipe", "inherit"] });
     this.#children.push(child);
     return child;
+  }
+}
+
+/** Waits for the first output of a helper process and returns its stdout. Rejects if the process exits first. */
+function started(child: ChildProcess, description: string): Promise<Readable> {
+  return new Promise((resolve, reject) => {
+    const { stdout } = child;
+    stdout?.once("data", () => resolve(stdout));
+    child.once("error", reject);
+    child.once("close", (code, signal) => reject(new Error(`${description} failed: exit ${code ?? signal}`)));
+  });
+}
+
+async function nextOutput(stdout: Readable): Promise<string> {
+  return (await eventWithin(stdout, "data", ECHO_PATIENCE_MS))?.join("") ?? "";
+}
+
+/** Returns the arguments of the next `event`, or undefined if none occurs within `ms`. Rejects on a stream error. */
+async function eventWithin(stream: Readable, event: string, ms: number): Promise<unknown[] | undefined> {
+  const silence = new AbortController();
+  // Counting ticks lets the event loop poll in between, so a stall of this process cannot use up the time.
+  let leftMs = ms;
+  const timer = setInterval(() => {
+    leftMs -= 100;
+    if (leftMs <= 0) silence.abort();
+  }, 100);
+  try {
+    return await once(stream, event, { signal: silence.signal });
+  } catch (error) {
+    if (!silence.signal.aborted) throw error;
+    return undefined;
+  } finally {
+    clearInterval(timer);
   }
 }

@@ -5,7 +5,8 @@ import { join, relative } from "node:path";
 import { test } from "node:test";
 
 const MARK = "BULRUSH_KERNEL_TESTS";
-const NAMESPACES = ["--user", "--map-root-user", "--net", "--mount"];
+const USER_NAMESPACE = ["--user", "--map-root-user"];
+const NAMESPACES = ["--net", "--mount"];
 const PATH = `${process.env["PATH"] ?? ""}:/usr/sbin:/sbin`;
 const PROGRAMS = ["unshare", "mount", "ip", "tc", "nft", "sysctl"];
 
@@ -17,8 +18,29 @@ export function skipWithoutNamespaces(): string | false {
   if (process.env["CI"] === "true") return false;
   const missing = PROGRAMS.filter((name) => !PATH.split(":").some((directory) => existsSync(join(directory, name))));
   if (missing.length > 0) return `missing programs: ${missing.join(", ")}`;
-  const { status, stderr } = spawnSync("unshare", [...NAMESPACES, "true"], { encoding: "utf8" });
+  const { status, stderr } = spawnSync("unshare", [...USER_NAMESPACE, ...NAMESPACES, "true"], { encoding: "utf8" });
   return status !== 0 && `cannot create user and network namespaces: ${stderr.trim()}`;
+}
+
+/**
+ * Returns the reason why nftables rules cannot set the DSCP here, or false if they can. Recent kernels refuse payload
+ * writes in a user namespace. Call it inside {@link kernelTests}, with `keepRoot`.
+ */
+export function skipWithoutDscp(): string | false {
+  const { status, stderr } = spawnSync("nft", ["-c", "table ip t { chain c { ip dscp set 1; }; }"], {
+    encoding: "utf8",
+    env: { PATH },
+  });
+  if (status === 0) return false;
+  assert.match(stderr, /Operation not permitted/);
+  return "this kernel does not let a user namespace set the DSCP; run as root";
+}
+
+interface KernelTestOptions {
+  /** Omit the user namespace if the process is privileged enough to create the other namespaces without it. */
+  readonly keepRoot?: boolean;
+  /** Additional options for unshare(1). */
+  readonly unshare?: readonly string[];
 }
 
 /**
@@ -29,9 +51,8 @@ export function skipWithoutNamespaces(): string | false {
  * Code above the call runs twice; create files and processes inside `define`.
  *
  * @param file `import.meta.filename` of the test file.
- * @param unshareOptions Additional options for unshare(1).
  */
-export function kernelTests(file: string, define: () => void, unshareOptions: readonly string[] = []): void {
+export function kernelTests(file: string, define: () => void, options: KernelTestOptions = {}): void {
   if (process.env[MARK] === file) {
     define();
     return;
@@ -41,7 +62,9 @@ export function kernelTests(file: string, define: () => void, unshareOptions: re
     void test(relative(".", file), { skip });
     return;
   }
-  const command = ["unshare", ...NAMESPACES, ...unshareOptions, process.execPath, ...process.execArgv, file];
+  const asRoot = options.keepRoot === true && spawnSync("unshare", [...NAMESPACES, "true"]).status === 0;
+  const namespaces = [...(asRoot ? [] : USER_NAMESPACE), ...NAMESPACES, ...(options.unshare ?? [])];
+  const command = ["unshare", ...namespaces, process.execPath, ...process.execArgv, file];
   assert.ok(process.execve !== undefined, "process.execve() is not available on this platform");
   process.execve("/usr/bin/env", ["env", ...command], { ...process.env, [MARK]: file, PATH });
 }

@@ -14,7 +14,7 @@ const PEER_2 = wireguardPublicKey(Buffer.alloc(32, 0x58).toString("base64"));
 const NAME = "wg0";
 
 /** Registers the tests that every WireguardConnection must pass. `open` gives one with a fresh device "wg0". */
-export function wireguardCompliance(open: () => WireguardConnection): void {
+export function wireguardCompliance(open: () => WireguardConnection, skip: string | false = false): void {
   const peersOf = (wireguard: WireguardConnection): unknown =>
     wireguard
       .device(NAME)
@@ -26,13 +26,13 @@ export function wireguardCompliance(open: () => WireguardConnection): void {
       }))
       .sort((a, b) => (a.publicKey < b.publicKey ? -1 : 1));
 
-  void test("device() gives undefined for a device that is not there", () => {
+  void test("device() gives undefined for a device that is not there", { skip }, () => {
     const wireguard = open();
     assert.equal(wireguard.device("none"), undefined);
     wireguard.close();
   });
 
-  void test("change() of a device that is not there is refused with ENODEV", () => {
+  void test("change() of a device that is not there is refused with ENODEV", { skip }, () => {
     const wireguard = open();
     assert.throws(
       () => wireguard.change({ name: "none", port: 1 }),
@@ -41,14 +41,14 @@ export function wireguardCompliance(open: () => WireguardConnection): void {
     wireguard.close();
   });
 
-  void test("a fresh device has no key, no mark and no peers", () => {
+  void test("a fresh device has no key, no mark and no peers", { skip }, () => {
     const wireguard = open();
     const device = wireguard.device(NAME);
     assert.deepEqual([device?.privateKey ?? NONE, device?.mark, device?.peers], [NONE, 0, []]);
     wireguard.close();
   });
 
-  void test("change() sets key, port and mark, and only what it is given; the public key follows", () => {
+  void test("change() sets key, port and mark, and only what it is given; the public key follows", { skip }, () => {
     const wireguard = open();
     wireguard.change({ name: NAME, privateKey: PRIVATE, port: 51820, mark: 0x200000 });
     wireguard.change({ name: NAME, port: 51821 });
@@ -64,7 +64,7 @@ export function wireguardCompliance(open: () => WireguardConnection): void {
     wireguard.close();
   });
 
-  void test("change() makes, changes and removes peers", () => {
+  void test("change() makes, changes and removes peers", { skip }, () => {
     const wireguard = open();
     const first = { publicKey: PEER_1, endpoint: "192.0.2.1:51820", keepaliveSeconds: 25, allowedIps: ["10.0.0.0/26"] };
     const second = {
@@ -87,7 +87,7 @@ export function wireguardCompliance(open: () => WireguardConnection): void {
     wireguard.close();
   });
 
-  void test("a network belongs to one peer: it moves to who gets it last", () => {
+  void test("a network belongs to one peer: it moves to who gets it last", { skip }, () => {
     const wireguard = open();
     const allowedIps = ["10.0.0.0/26", "10.0.0.64/26"];
     wireguard.change({ name: NAME, privateKey: PRIVATE, peers: [{ publicKey: PEER_1, allowedIps }] });
@@ -97,7 +97,7 @@ export function wireguardCompliance(open: () => WireguardConnection): void {
     wireguard.close();
   });
 
-  void test("nobody is a peer of himself", () => {
+  void test("nobody is a peer of himself", { skip }, () => {
     const wireguard = open();
     const own = { publicKey: wireguardPublicKey(PRIVATE), allowedIps: ["10.0.0.0/26"] };
     wireguard.change({ name: NAME, peers: [own] });

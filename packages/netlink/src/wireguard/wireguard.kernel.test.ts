@@ -33,18 +33,18 @@ function removeDevice(): void {
 }
 
 kernelTests(import.meta.filename, () => {
-  if (!addDevice()) {
-    test("[kernel] no wireguard device: there is no such netlink family either", () => {
-      assert.equal(openWireguard(), undefined);
-    });
-    return;
-  }
+  const skip = !addDevice() && "this kernel has no WireGuard";
+  test("openWireguard() returns undefined on a kernel without WireGuard", {
+    skip: skip === false && "this kernel has WireGuard",
+  }, () => {
+    assert.equal(openWireguard(), undefined);
+  });
   wireguardCompliance(() => {
     removeDevice();
     assert.ok(addDevice());
     return must(openWireguard(), "WireGuard of the kernel");
-  });
-  test("device() gives undefined for a device of another kind", () => {
+  }, skip);
+  test("device() gives undefined for a device of another kind", { skip }, () => {
     const wireguard = openWireguard();
     assert.equal(wireguard?.device("lo"), undefined);
     wireguard?.close();

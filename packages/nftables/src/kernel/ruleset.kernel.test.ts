@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { test } from "node:test";
-import { kernelTests } from "@bulrush/netlink/testing";
+import { kernelTests, skipWithoutDscp } from "@bulrush/netlink/testing";
 import { ruleKey } from "../compile/rule-key.ts";
 import { formatRuleset } from "../format/format-ruleset.ts";
 import { planTable } from "../plan/plan-table.ts";
@@ -27,12 +27,13 @@ function wantedKeys(table: TableState): Record<string, readonly string[]> {
   );
 }
 
-kernelTests(import.meta.filename, () => {
+function defineTests(): void {
   for (const family of ["ip", "ip6", "inet", "arp"] as const satisfies readonly TableFamily[]) {
     const table = catalogueTable(family);
     const text = formatRuleset(table);
+    const skip = text.includes("dscp set") && skipWithoutDscp();
 
-    test(`a ${family} table written by netlink is listed by nft as one loaded from formatRuleset()`, () => {
+    test(`a ${family} table written by netlink is listed by nft as one loaded from formatRuleset()`, { skip }, () => {
       const nft = openNftConnection();
       nft.run(planTable(table, undefined));
       const byNetlink = nftProgram(["list", "ruleset"]);
@@ -51,7 +52,7 @@ kernelTests(import.meta.filename, () => {
       nft.close();
     });
 
-    test(`what nft lists of a ${family} table loads again`, () => {
+    test(`what nft lists of a ${family} table loads again`, { skip }, () => {
       const nft = openNftConnection();
       nft.run(planTable(table, undefined));
       const listed = nftProgram(["list", "ruleset"]);
@@ -60,4 +61,6 @@ kernelTests(import.meta.filename, () => {
       nft.close();
     });
   }
-});
+}
+
+kernelTests(import.meta.filename, defineTests, { keepRoot: true });

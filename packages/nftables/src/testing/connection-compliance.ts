@@ -54,7 +54,7 @@ const KINDS: Readonly<Record<NftOperation["kind"], true>> = {
 
 /**
  * Registers the tests that every {@link NftConnection} must pass. `open` gives a connection to an empty ruleset. Where the
- * kernel has no flow tables, the tests of those say that it refuses them.
+ * kernel has no flow tables, their tests are skipped.
  */
 export function connectionCompliance(open: () => NftConnection, hasFlowtables = true): void {
   void test("every kind of operation has a case", () => {
@@ -63,8 +63,10 @@ export function connectionCompliance(open: () => NftConnection, hasFlowtables = 
     );
     assert.deepEqual([...kinds].sort(), Object.keys(KINDS).sort());
   });
-  for (const { name, before, run, fails, idle } of hasFlowtables ? [...CASES, ...FLOWTABLE_CASES] : CASES) {
-    void test(`run(): ${name}`, () => {
+  const skip = !hasFlowtables && "this kernel has no flow tables";
+  for (const testCase of [...CASES, ...FLOWTABLE_CASES]) {
+    const { name, before, run, fails, idle } = testCase;
+    void test(`run(): ${name}`, { skip: FLOWTABLE_CASES.includes(testCase) && skip }, () => {
       const nft = open();
       nft.run(build((tx) => tx.addTable(T)));
       if (before !== undefined) nft.run(build(before));
@@ -80,9 +82,9 @@ export function connectionCompliance(open: () => NftConnection, hasFlowtables = 
     });
   }
   readbackCompliance(open);
-  if (hasFlowtables) flowtableCompliance(open);
-  else
-    void test("[kernel] no flow tables: they are refused with ENOENT, and none is listed", () => {
+  flowtableCompliance(open, skip);
+  if (!hasFlowtables)
+    void test("a kernel without flow tables refuses them with ENOENT and lists none", () => {
       const nft = open();
       nft.run(build((tx) => tx.addTable(T)));
       assert.deepEqual(
@@ -99,8 +101,10 @@ export function connectionCompliance(open: () => NftConnection, hasFlowtables = 
     });
 }
 
-function flowtableCompliance(open: () => NftConnection): void {
-  void test("flowtables() and readTable() give flow tables with their devices, and rules that hand flows to them", () => {
+function flowtableCompliance(open: () => NftConnection, skip: string | false): void {
+  void test("flowtables() and readTable() give flow tables with their devices, and rules that hand flows to them", {
+    skip,
+  }, () => {
     const nft = open();
     assert.deepEqual(nft.flowtables("ip", "t"), []);
     nft.run(
