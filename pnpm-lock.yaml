@@ -132,9 +132,15 @@ importers:
       '@bulrush/datastore':
         specifier: workspace:*
         version: link:../datastore
+      '@bulrush/ip':
+        specifier: workspace:*
+        version: link:../ip
       '@bulrush/model':
         specifier: workspace:*
         version: link:../model
+      '@bulrush/netlink':
+        specifier: workspace:*
+        version: link:../netlink
       '@bulrush/nftables':
         specifier: workspace:*
         version: link:../nftables

@@ -30,6 +30,7 @@ import { FlowRing } from "./admin/flow-ring.ts";
 import { type Agent, type AgentListener, createAgent } from "./agent.ts";
 import { DEFAULT_CONFIG_FILE, type FelixConfig, loadFelixConfig, type LocalSources } from "./config/felix-config.ts";
 import { collectAfterStart } from "./heap/collect-after-start.ts";
+import { CniController } from "./network/cni-controller.ts";
 import { registerRuleMetrics } from "./report/rule-metrics.ts";
 import { chooseSource } from "./source/choose-source.ts";
 import { datastoreOf } from "./source/datastore-writer.ts";
@@ -157,6 +158,18 @@ export async function runDaemon(options: DaemonOptions): Promise<number> {
     const addresses = tunnelAddresses({ config, env: options.env, clock, logger, metrics: started.metrics });
     shutdown.onStop("tunnel addresses", () => addresses.stop());
     listeners.push(addresses);
+  }
+  if (config.CNIConfDir !== "") {
+    const cni = new CniController({
+      config,
+      env: options.env,
+      clock,
+      logger,
+      health,
+      hadRules: kernelHasRules(logger),
+    });
+    shutdown.onStop("CNI controller", () => cni.stop());
+    listeners.push(cni);
   }
   const agent = createAgent({
     config,

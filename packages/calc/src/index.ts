@@ -33,3 +33,4 @@ export { compareOrders, compareTiers } from "./policy/tier-lists.ts";
 export { DataplaneState, type StatePolicy, type StateWorkload } from "./state/dataplane-state.ts";
 export { isStaged, policyIdText, workloadIdText } from "./state/id-text.ts";
 export { IpSetMembers } from "./state/ip-set-members.ts";
+export { type PodNetwork, podNetworks } from "./routes/pod-cidr-pools.ts";

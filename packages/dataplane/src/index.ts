@@ -24,6 +24,7 @@ export type {
   EndpointStatus,
   FromDataplane,
 } from "./status.ts";
+export { VXLAN_DEVICE } from "./tunnel/vxlan-device.ts";
 export { readWireguardDevices } from "./wireguard/read-wireguard.ts";
 export { startDataplaneWorker } from "./worker/start-worker.ts";
 export { readTrackedFlows, type TrackedFlow } from "./recheck/tracked-flows.ts";

@@ -64,3 +64,4 @@ export {
 } from "./tunnel/reconcile-node.ts";
 export { takeOverAddress } from "./tunnel/take-over-address.ts";
 export { publishWireguardKey } from "./tunnel/wireguard-key.ts";
+export { type NodeNetwork, publishNodeNetwork, withdrawNodeNetwork } from "./kubernetes/node-network.ts";

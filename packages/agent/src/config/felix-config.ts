@@ -1,12 +1,18 @@
 import { type ConfigLayer, type ConfigTable, loadConfig, type LoadedConfig, type Parameter } from "@bulrush/service";
 import { ACCEPTED_SETTINGS, type AcceptedSettings, otherFelixSettings } from "./accepted-settings.ts";
 import { DATAPLANE_SETTINGS, type DataplaneSettings } from "./dataplane-settings.ts";
+import { NETWORK_SETTINGS, type NetworkSettings, networkSettingProblems } from "./network-settings.ts";
 import { PROCESS_SETTINGS, type ProcessSettings } from "./process-settings.ts";
 
 /** All settings of the agent. */
-export interface FelixConfig extends ProcessSettings, DataplaneSettings, AcceptedSettings {}
+export interface FelixConfig extends ProcessSettings, NetworkSettings, DataplaneSettings, AcceptedSettings {}
 
-const OWN: ConfigTable<FelixConfig> = { ...PROCESS_SETTINGS, ...DATAPLANE_SETTINGS, ...ACCEPTED_SETTINGS };
+const OWN: ConfigTable<FelixConfig> = {
+  ...PROCESS_SETTINGS,
+  ...NETWORK_SETTINGS,
+  ...DATAPLANE_SETTINGS,
+  ...ACCEPTED_SETTINGS,
+};
 
 /** Every setting with its default and reference text; those without effect here are accepted and named. */
 export const FELIX_CONFIG: ConfigTable<FelixConfig> = { ...OWN, ...otherFelixSettings(new Set(Object.keys(OWN))) };
@@ -46,6 +52,10 @@ export function dataplaneTexts(loaded: LoadedConfig<FelixConfig>): ReadonlyMap<s
 }
 
 function crossFieldProblems(values: FelixConfig): string[] {
+  return [...tlsProblems(values), ...networkSettingProblems(values)];
+}
+
+function tlsProblems(values: FelixConfig): string[] {
   const { TyphaKeyFile, TyphaCertFile, TyphaCAFile, TyphaCN, TyphaURISAN } = values;
   const tls = { TyphaKeyFile, TyphaCertFile, TyphaCAFile };
   const missing = Object.entries(tls)

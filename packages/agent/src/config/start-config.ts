@@ -45,6 +45,12 @@ export function startConfig(updates: Iterable<Update>, hostname: string, local: 
     istioAmbient: values.IstioAmbientMode === "Enabled",
     explicitIPIPEnabled: values.IpInIpEnabled,
     explicitVXLANEnabled: values.VXLANEnabled,
+    ...(values.NetworkingEnabled && {
+      podCidrPools: {
+        vxlan_mode: values.NetworkingVXLANMode === "CrossSubnet" ? "cross-subnet" : "always",
+        masquerade: values.NetworkingNATOutgoing,
+      },
+    }),
   };
   const { encapsulation } = probeConfig(contents, { hostname, parametersOf: felixParametersOf, config });
   return { loaded, graph: withEncapsulation(config, encapsulation), texts: dataplaneTexts(loaded), encapsulation };

@@ -22,6 +22,7 @@ import { ActiveRules } from "../policy/active-rules.ts";
 import { AMBIENT_SET, EndpointDataResolver } from "../policy/endpoint-data.ts";
 import { PolicyResolver } from "../policy/policy-resolver.ts";
 import { L3RouteResolver } from "../routes/l3-route-resolver.ts";
+import { PodCidrPools } from "../routes/pod-cidr-pools.ts";
 import { VxlanResolver } from "../routes/vxlan-resolver.ts";
 import { SpecCache } from "../rules/spec-cache.ts";
 import { EventSequencer } from "../sequencer/event-sequencer.ts";
@@ -102,6 +103,7 @@ const NO_MAP: LabelMap = new Map();
  *       +--> VxlanResolver --------+      |                 |                  |
  *       +--> Passthrough, ProfileDecoder -+                 |                  |
  *       +--> EncapsulationResolver, ConfigBatcher (gated) --+ <----------------+
+ *       +--> PodCidrPools --> pools for L3RouteResolver, Passthrough and EncapsulationResolver
  *       +--> StatsCollector
  *
  *   EventSequencer --- flush, in dependency order ---> sink
@@ -128,6 +130,7 @@ export class CalcGraph {
   readonly #passthrough: Passthrough;
   readonly #profiles: ProfileDecoder;
   readonly #encapsulation: EncapsulationResolver;
+  readonly #pools: PodCidrPools;
   readonly #config: ConfigBatcher;
   /** Present when something here makes routes, or tunnels, of it. */
   readonly #routes: L3RouteResolver | undefined;
@@ -161,6 +164,11 @@ export class CalcGraph {
     if (options.hostname !== "*" && needsRoutes(config))
       this.#routes = new L3RouteResolver(this.#sequencer, options.hostname);
     if (config.vxlanEnabled || config.vxlanEnabledV6) this.#vteps = new VxlanResolver(this.#sequencer);
+    this.#pools = new PodCidrPools(config.podCidrPools, (cidr, pool) => {
+      this.#passthrough.setPool(cidr, pool);
+      this.#encapsulation.setPool(cidr, pool);
+      this.#routes?.setPool(cidr, pool);
+    });
     this.#wirePolicy();
     this.#wireMembers();
     this.#wirePassthrough();
@@ -320,6 +328,7 @@ export class CalcGraph {
       case "Node":
         this.#passthrough.setNode(name, value as NodeResource | undefined);
         this.#stats.setNode(name, value !== undefined);
+        this.#pools.setNode(name, value as NodeResource | undefined);
         this.#routes?.setNode(path, name, value as NodeResource | undefined);
         this.#vteps?.setNode(name, value as NodeResource | undefined);
         if (name === this.#hostname) {
@@ -346,10 +355,7 @@ export class CalcGraph {
   }
 
   #wirePassthrough(): void {
-    this.#dispatcher.on("IPPool", (key, value) => {
-      this.#passthrough.setPool(key.cidr, value);
-      this.#encapsulation.setPool(key.cidr, value);
-    });
+    this.#dispatcher.on("IPPool", (key, value) => this.#pools.setPool(key.cidr, value));
     this.#dispatcher.on("Wireguard", (key, value) => this.#passthrough.setWireguard(key.hostname, value));
   }
 
@@ -359,7 +365,6 @@ export class CalcGraph {
     if (vteps !== undefined)
       this.#dispatcher.on("HostConfig", (key, value) => vteps.setHostConfig(key.hostname, key.name, value));
     if (routes === undefined) return;
-    this.#dispatcher.on("IPPool", (key, value) => routes.setPool(key.cidr, value));
     this.#dispatcher.on("WorkloadEndpoint", (key, value, path) => {
       if (!ofAllWorkloads && key.hostname !== this.#hostname) return;
       routes.setWorkload(path, key.hostname, hostNets(value?.ipv4_nets ?? [], value?.ipv6_nets ?? []));

@@ -1,3 +1,5 @@
+import type { PodCidrPoolSettings } from "../routes/pod-cidr-pools.ts";
+
 /**
  * What the graph needs to know of the host's configuration. A change of any of these needs a new graph (the agent
  * restarts, as the reference does).
@@ -20,6 +22,8 @@ export interface CalcGraphConfig {
   readonly explicitVXLANEnabled: boolean | undefined;
   /** Workloads in Istio's ambient mesh are marked, and gathered in an IP set. */
   readonly istioAmbient: boolean;
+  /** When set, the pod CIDRs of Nodes are implicit IP pools with these settings. */
+  readonly podCidrPools?: PodCidrPoolSettings;
 }
 
 /** The reference's own defaults, without any encapsulation: no routes are computed. */

@@ -1,0 +1,113 @@
+import { readdir, readFile } from "node:fs/promises";
+import { join, parse } from "node:path";
+import { isDeepStrictEqual } from "node:util";
+import { messageOf } from "@bulrush/base";
+import type { PodNetwork } from "@bulrush/calc";
+import { isObject } from "@bulrush/model";
+import { ensureFile, ignoreMissing, readText, removeFiles } from "./files.ts";
+import { GATE_PLUGIN } from "./gate.ts";
+
+/** File name of the configuration of our own pod network. */
+export const NETWORK_CONFIG = "10-bulrush.conflist";
+
+/** "-" sorts before ".", so a gated copy always sorts before its original. */
+const GATED_SUFFIX = `-${GATE_PLUGIN}.conflist`;
+
+interface ConfigList {
+  readonly [field: string]: unknown;
+  readonly plugins: readonly unknown[];
+}
+
+/** Returns the name of the configuration that the container runtime would use if ours were absent. */
+export async function firstForeignConfig(confDir: string): Promise<string | undefined> {
+  return (await listConfigs(confDir)).find((name) => !isOwn(name));
+}
+
+/** Makes ptp, host-local, portmap and the gate our only configuration. `mtu` is in bytes. */
+export function writeNetworkConfig(confDir: string, networks: readonly PodNetwork[], mtu: number): Promise<void> {
+  return activate(confDir, NETWORK_CONFIG, {
+    // Plugins that were already on the host may predate version 1.0.0.
+    cniVersion: "0.4.0",
+    name: "bulrush",
+    plugins: [
+      {
+        type: "ptp",
+        mtu,
+        // The default dataDir survives a reboot. Otherwise allocation would start over, and pods would get addresses that
+        // the datastore still attributes to other pods.
+        ipam: {
+          type: "host-local",
+          ranges: networks.map(({ cidr }) => [{ subnet: cidr }]),
+          routes: networks.map(({ family }) => ({ dst: family === 4 ? "0.0.0.0/0" : "::/0" })),
+        },
+      },
+      { type: GATE_PLUGIN },
+      { type: "portmap", capabilities: { portMappings: true } },
+    ],
+  });
+}
+
+/**
+ * Writes a copy of another CNI's configuration that ends with the gate and takes precedence over the original. Editing
+ * the original would not survive CNIs that rewrite their file at boot, before the agent runs.
+ *
+ * @throws If the original is unreadable or invalid. An earlier copy then stays in place.
+ */
+export async function writeGatedCopy(confDir: string, original: string): Promise<void> {
+  const { name, ext } = parse(original);
+  let list: ConfigList;
+  try {
+    list = parseConfig(await readFile(join(confDir, original), "utf8"), ext);
+  } catch (cause) {
+    throw new Error(`Cannot add the gate to CNI configuration ${original}: ${messageOf(cause)}`, { cause });
+  }
+  await activate(confDir, name + GATED_SUFFIX, { ...list, plugins: [...list.plugins, { type: GATE_PLUGIN }] });
+}
+
+/** Removes the configurations that we wrote, except the one named `keep`. Returns the removed paths. */
+export async function removeOwnConfigs(confDir: string, keep?: string): Promise<string[]> {
+  const names = (await listConfigs(confDir)).filter((name) => isOwn(name) && name !== keep);
+  return removeFiles(names.map((name) => join(confDir, name)));
+}
+
+async function activate(confDir: string, name: string, list: ConfigList): Promise<void> {
+  const path = join(confDir, name);
+  // Readable only by root, because another CNI's configuration may hold credentials.
+  if (!isCurrent(await readText(path), list)) await ensureFile(path, `${JSON.stringify(list, null, 2)}\n`, 0o600);
+  await removeOwnConfigs(confDir, name);
+}
+
+/** Tolerates appended plugins: service meshes add theirs to the active file and restore it whenever it is removed. */
+function isCurrent(text: string | undefined, wanted: ConfigList): boolean {
+  try {
+    const found = parseConfig(text ?? "", ".conflist");
+    return isDeepStrictEqual({ ...found, plugins: found.plugins.slice(0, wanted.plugins.length) }, wanted);
+  } catch {
+    return false;
+  }
+}
+
+function parseConfig(text: string, extension: string): ConfigList {
+  const config: unknown = JSON.parse(text);
+  if (!isObject(config)) throw new Error("expected a JSON object");
+  const { cniVersion = "", name = "", plugins, type } = config;
+  if (extension !== ".conflist") {
+    if (typeof type !== "string") throw new Error('"type" must be a string');
+    return { cniVersion, name, plugins: [config] };
+  }
+  if (!Array.isArray(plugins) || plugins.length === 0) throw new Error('"plugins" must be a non-empty list');
+  return { ...config, plugins };
+}
+
+/** The files that containerd and CRI-O consider, in order of precedence. */
+async function listConfigs(confDir: string): Promise<string[]> {
+  const entries = (await readdir(confDir, { withFileTypes: true }).catch(ignoreMissing)) ?? [];
+  return entries
+    .filter((entry) => !entry.isDirectory() && /\.(?:conf|conflist|json)$/.test(entry.name))
+    .map(({ name }) => name)
+    .sort();
+}
+
+function isOwn(name: string): boolean {
+  return name === NETWORK_CONFIG || name.endsWith(GATED_SUFFIX);
+}

@@ -1,0 +1,267 @@
+import { type FSWatcher, watch } from "node:fs";
+import { join } from "node:path";
+import { type Clock, messageOf, sleep } from "@bulrush/base";
+import { podNetworks } from "@bulrush/calc";
+import type { FromDataplane } from "@bulrush/dataplane";
+import { type NodeNetwork, publishNodeNetwork } from "@bulrush/datastore";
+import type { Block, NodeResource, Update } from "@bulrush/model";
+import { openRouteConnection, type RouteConnection } from "@bulrush/netlink";
+import type { HealthAggregator, Logger } from "@bulrush/service";
+import type { AgentListener } from "../agent.ts";
+import type { FelixConfig } from "../config/felix-config.ts";
+import { datastoreOf } from "../source/datastore-writer.ts";
+import {
+  firstForeignConfig,
+  NETWORK_CONFIG,
+  removeOwnConfigs,
+  writeGatedCopy,
+  writeNetworkConfig,
+} from "./cni-config.ts";
+import { readText, removeFiles } from "./files.ts";
+import { installGate, openGate } from "./gate.ts";
+import { detectNodeAddress, tunnelMtu } from "./host-network.ts";
+import { installStandardPlugins } from "./standard-plugins.ts";
+
+const INTERVAL_MS = 5000;
+const WAITING_INTERVAL_MS = 1000;
+/** Bounds the rate of passes when events keep arriving. */
+const MIN_INTERVAL_MS = 100;
+/** Conditions are not part of the sync stream, so the Node is also read periodically. */
+const NODE_RECHECK_MS = 60_000;
+/** Being unready for less than this is a normal part of starting a node. */
+const WARN_AFTER_MS = 30_000;
+
+interface CniControllerOptions {
+  /** Local settings. `CNIConfDir` must be set. */
+  readonly config: FelixConfig;
+  readonly env: Readonly<Record<string, string | undefined>>;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly health: HealthAggregator;
+  /** Whether the kernel still has the rules of a previous agent. */
+  readonly hadRules: boolean;
+}
+
+interface Readiness {
+  readonly ready: boolean;
+  readonly detail: string;
+}
+
+const notReady = (detail: string): Readiness => ({ ready: false, detail });
+const WAITING_FOR_RULES = notReady("Waiting for the first ruleset");
+
+/**
+ * Maintains this node's CNI files and reports their state as the health component "CNI".
+ *
+ *     NetworkingEnabled  install plugins -> first ruleset -> publish addresses -> dataplane builds the tunnel
+ *                        -> write configuration -> open gate -> clear NetworkUnavailable
+ *     CNIGateEnabled     install gate -> copy the other CNI's configuration -> first ruleset -> open gate
+ *     neither            remove the configurations that an earlier agent wrote
+ *
+ * Passes are idempotent and never overlap. Stopping leaves everything in place, so pods start while the agent restarts.
+ */
+export class CniController implements AgentListener {
+  readonly #options: CniControllerOptions;
+  readonly #stop = new AbortController();
+  readonly #done: Promise<void>;
+  /** This node's IPAM blocks. Other nodes route by blocks, which mirror pod CIDRs only with USE_POD_CIDR. */
+  readonly #blocks = new Set<string>();
+  #config: FelixConfig;
+  #node: NodeResource | undefined;
+  #published: { readonly json: string; readonly atMs: number } | undefined;
+  #kernel: RouteConnection | undefined;
+  #watcher: FSWatcher | undefined;
+  #wake = new AbortController();
+  #installed = false;
+  #rulesApplied = false;
+
+  /** Starts immediately, because the gate should be in place before the datastore is in sync. */
+  constructor(options: CniControllerOptions) {
+    this.#options = options;
+    this.#config = options.config;
+    const { CNIGateEnabled, NetworkingEnabled } = options.config;
+    this.#done = CNIGateEnabled || NetworkingEnabled ? this.#run() : this.#disable();
+  }
+
+  onUpdates(updates: readonly Update[]): void {
+    const { FelixHostname, NetworkingEnabled } = this.#config;
+    if (!NetworkingEnabled) return;
+    for (const { key, value } of updates) {
+      if (key.type === "Block") {
+        if ((value as Block | undefined)?.affinity === `host:${FelixHostname}`) this.#blocks.add(key.cidr);
+        else this.#blocks.delete(key.cidr);
+      } else if (key.type === "Resource" && key.kind === "Node" && key.name === FelixHostname) {
+        this.#node = value as NodeResource | undefined;
+        this.#wake.abort();
+      }
+    }
+  }
+
+  onSettings(config: FelixConfig): void {
+    this.#config = config;
+  }
+
+  onDataplane(message: FromDataplane): void {
+    if (message.msg !== "DataplaneInSync") return;
+    this.#rulesApplied = true;
+    this.#wake.abort();
+  }
+
+  async stop(): Promise<void> {
+    this.#stop.abort();
+    this.#wake.abort();
+    await this.#done;
+    this.#watcher?.close();
+    this.#kernel?.close();
+  }
+
+  /** The executables stay, because a runtime may delete running pods with their cached configuration. */
+  async #disable(): Promise<void> {
+    const { logger } = this.#options;
+    try {
+      for (const path of await removeOwnConfigs(this.#config.CNIConfDir))
+        logger.info("Removed CNI configuration", { path });
+    } catch (error) {
+      logger.warn("Failed to remove unused CNI configuration", { error });
+    }
+  }
+
+  async #run(): Promise<void> {
+    const { clock, health, logger } = this.#options;
+    const reporter = health.register("CNI");
+    reporter.report({ live: true, ...notReady("Installing CNI plugins") });
+    let last = { detail: "", sinceMs: 0, warned: false };
+    while (!this.#stop.signal.aborted) {
+      this.#wake = new AbortController();
+      let intervalMs = INTERVAL_MS;
+      let state: Readiness;
+      try {
+        await this.#install();
+        state = await (this.#config.NetworkingEnabled ? this.#provideNetwork() : this.#gateOtherCni());
+        if (!state.ready) intervalMs = WAITING_INTERVAL_MS;
+      } catch (error) {
+        state = notReady(messageOf(error));
+      }
+      if (this.#stop.signal.aborted) return;
+      reporter.report({ live: true, ...state });
+      const { detail, ready } = state;
+      if (detail !== last.detail) {
+        last = { detail, sinceMs: clock.monotonicMs(), warned: ready || state === WAITING_FOR_RULES };
+        logger.info("CNI status changed", { ready, detail });
+      } else if (!last.warned && clock.monotonicMs() - last.sinceMs >= WARN_AFTER_MS) {
+        last.warned = true;
+        logger.warn("CNI is not ready", { detail });
+      }
+      await sleep(clock, MIN_INTERVAL_MS, this.#stop.signal).catch(() => {});
+      await sleep(clock, intervalMs, this.#wake.signal).catch(() => {});
+    }
+  }
+
+  async #install(): Promise<void> {
+    const { CNIBinDir, CNIConfDir, CNIGateFile, CNIPluginSourceDir, NetworkingEnabled } = this.#config;
+    try {
+      if (!this.#installed && !this.#options.hadRules) await this.#closeGate();
+      await installGate(CNIBinDir, CNIGateFile);
+      if (!this.#installed && NetworkingEnabled) await installStandardPlugins(CNIPluginSourceDir, CNIBinDir);
+      this.#installed = true;
+    } catch (cause) {
+      throw new Error(`Failed to install CNI plugins in ${CNIBinDir}: ${messageOf(cause)}`, { cause });
+    }
+    try {
+      this.#watcher ??= watch(CNIConfDir, () => this.#wake.abort()).on("error", () => (this.#watcher = undefined));
+    } catch {
+      // The directory may not exist yet, or inotify may be exhausted. Periodic passes still find every change.
+    }
+  }
+
+  async #gateOtherCni(): Promise<Readiness> {
+    const { CNIConfDir, CNIGateFile } = this.#config;
+    const original = await firstForeignConfig(CNIConfDir);
+    if (original === undefined) {
+      // A gated copy stays: a CNI that deletes its file at shutdown must still be gated at the next boot.
+      await removeFiles([join(CNIConfDir, NETWORK_CONFIG)]);
+      await this.#closeGate();
+      return notReady(
+        `No CNI configuration in ${CNIConfDir}. Install a CNI, or set cni.confDir to the runtime's directory`,
+      );
+    }
+    await writeGatedCopy(CNIConfDir, original);
+    if (!this.#rulesApplied) return WAITING_FOR_RULES;
+    await openGate(CNIGateFile);
+    return { ready: true, detail: `Gate added to ${original} and open` };
+  }
+
+  async #provideNetwork(): Promise<Readiness> {
+    const { CNIConfDir, CNIGateFile, FelixHostname: name, MTUFile } = this.#config;
+    if (!this.#rulesApplied) return WAITING_FOR_RULES;
+    const foreign = await firstForeignConfig(CNIConfDir);
+    if (foreign !== undefined && foreign < NETWORK_CONFIG) {
+      // That configuration may delegate to ours, as Multus does.
+      await openGate(CNIGateFile);
+      return notReady(
+        `CNI configuration ${foreign} takes precedence over ${NETWORK_CONFIG}. Remove it, or set networking.enabled=false`,
+      );
+    }
+    const node = this.#node;
+    const networks = podNetworks(node?.status?.podCIDRs);
+    const kernel = (this.#kernel ??= openRouteConnection());
+    const vxlanMtu = networks.length > 0 ? tunnelMtu(kernel, networks) : undefined;
+    // The configuration on disk may name pod CIDRs that now belong to another node.
+    if (vxlanMtu === undefined) await this.#closeGate();
+    if (node === undefined) return notReady(`Node ${name} does not exist. Check that FelixHostname is the Node's name`);
+    if (networks.length === 0)
+      return notReady(
+        `Node ${name} has no spec.podCIDRs. Run kube-controller-manager with --allocate-node-cidrs and --cluster-cidr`,
+      );
+
+    const addresses: NodeNetwork["addresses"][number][] = [];
+    for (const { cidr, family, tunnelAddress } of networks) {
+      if (!this.#blocks.has(cidr))
+        return notReady(
+          `Pod CIDR ${cidr} is not routed to this node. Set USE_POD_CIDR=true on Typha, and check that no other Node has it`,
+        );
+      const nodeAddress = detectNodeAddress(kernel, node, family);
+      if (nodeAddress === undefined)
+        return notReady(
+          `Node ${name} has pod CIDR ${cidr} but no IPv${family} address. Add one to the kubelet's --node-ip`,
+        );
+      addresses.push({ family, nodeAddress, tunnelAddress });
+    }
+    if (vxlanMtu === undefined) {
+      await this.#publish(node, { addresses, available: false });
+      return notReady("Waiting for the VXLAN tunnel");
+    }
+    // The dataplane's MTU file also accounts for WireGuard.
+    const mtu = Math.min(vxlanMtu, Number(await readText(MTUFile)) || vxlanMtu);
+    await writeNetworkConfig(CNIConfDir, networks, mtu);
+    await openGate(CNIGateFile);
+    await this.#publish(node, { addresses, available: true });
+    return { ready: true, detail: `Pod network ${networks.map(({ cidr }) => cidr).join(", ")}; MTU ${mtu}` };
+  }
+
+  async #closeGate(): Promise<void> {
+    await removeFiles([this.#config.CNIGateFile]);
+  }
+
+  async #publish(node: NodeResource, network: NodeNetwork): Promise<void> {
+    const { clock, config, env, logger } = this.#options;
+    // Includes the Node's spec, so that an annotation that someone else changed is restored immediately.
+    const json = JSON.stringify([network, node.spec]);
+    const previous = this.#published?.json === json ? this.#published : undefined;
+    if (previous !== undefined && clock.monotonicMs() - previous.atMs < NODE_RECHECK_MS) return;
+    const target = {
+      datastore: datastoreOf(config, env),
+      node: config.FelixHostname,
+      clock,
+      signal: this.#stop.signal,
+    };
+    try {
+      if (await publishNodeNetwork(target, network)) logger.info("Updated the Node's network status", { ...network });
+    } catch (error) {
+      // An API server outage does not affect a network that is already published.
+      if (previous === undefined || this.#stop.signal.aborted) throw error;
+      logger.warn("Failed to recheck the Node's network status", { error });
+    }
+    this.#published = { json, atMs: clock.monotonicMs() };
+  }
+}

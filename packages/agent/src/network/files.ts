@@ -1,0 +1,39 @@
+import { mkdir, open, readFile, rename, rm, unlink, writeFile } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import { hasCode } from "@bulrush/base";
+
+/** For `catch`: turns ENOENT into `undefined` and rethrows other errors. */
+export function ignoreMissing(error: unknown): undefined {
+  if (!hasCode(error, "ENOENT")) throw error;
+}
+
+/** Returns the file's text, or `undefined` if it does not exist. */
+export function readText(path: string): Promise<string | undefined> {
+  return readFile(path, "utf8").catch(ignoreMissing);
+}
+
+/**
+ * Replaces a file atomically and durably, unless it already has this content. Calls for one directory must not overlap:
+ * they share a temporary file, so that crashes cannot accumulate them.
+ */
+export async function ensureFile(path: string, content: string | Buffer, mode: number): Promise<void> {
+  if ((await readFile(path).catch(ignoreMissing))?.equals(Buffer.from(content))) return;
+  const temporary = join(dirname(path), ".bulrush.tmp");
+  await mkdir(dirname(path), { recursive: true });
+  await rm(temporary, { force: true });
+  try {
+    await writeFile(temporary, content, { mode, flag: "wx", flush: true });
+    await rename(temporary, path);
+  } finally {
+    await rm(temporary, { force: true });
+  }
+  await using directory = await open(dirname(path), "r");
+  await directory.sync();
+}
+
+/** Removes files in order and returns the paths that existed. */
+export async function removeFiles(paths: readonly string[]): Promise<string[]> {
+  const removed: string[] = [];
+  for (const path of paths) await unlink(path).then(() => removed.push(path), ignoreMissing);
+  return removed;
+}

@@ -1,0 +1,42 @@
+import { hash } from "node:crypto";
+import { lstat, readFile } from "node:fs/promises";
+import { join } from "node:path";
+import { ensureFile, ignoreMissing, readText, removeFiles } from "./files.ts";
+
+/** containerd runs `loopback` for every pod, although no configuration names it. */
+const PLUGINS = ["ptp", "host-local", "portmap", "loopback"];
+
+/** Lists the SHA-256 digest of every binary that we installed, one per line. */
+const RECORD = ".bulrush-installed";
+
+/** Installs missing plugins and upgrades those that we installed. Binaries that someone else installed are kept. */
+export async function installStandardPlugins(sourceDir: string, binDir: string): Promise<void> {
+  const digests = await readRecord(binDir);
+  for (const name of PLUGINS) {
+    const path = join(binDir, name);
+    if (await isForeign(path, digests)) continue;
+    const binary = await readFile(join(sourceDir, name));
+    // Recorded first, so that a crash cannot leave a binary that looks foreign.
+    await ensureFile(join(binDir, RECORD), [...digests.add(hash("sha256", binary))].join("\n"), 0o644);
+    await ensureFile(path, binary, 0o755);
+  }
+}
+
+/** Removes the plugins that we installed and returns the removed paths. With `inUse`, only gives up their ownership. */
+export async function removeStandardPlugins(binDir: string, inUse: boolean): Promise<string[]> {
+  const digests = await readRecord(binDir);
+  const own: string[] = [];
+  for (const name of inUse ? [] : PLUGINS) if (!(await isForeign(join(binDir, name), digests))) own.push(name);
+  return removeFiles([...own, RECORD].map((name) => join(binDir, name)));
+}
+
+async function readRecord(binDir: string): Promise<Set<string>> {
+  return new Set((await readText(join(binDir, RECORD)))?.split("\n"));
+}
+
+async function isForeign(path: string, digests: ReadonlySet<string>): Promise<boolean> {
+  // A symbolic link is not followed: its target is a host path that the agent's container may not have.
+  const stat = await lstat(path).catch(ignoreMissing);
+  if (stat === undefined) return false;
+  return !stat.isFile() || digests.size === 0 || !digests.has(hash("sha256", await readFile(path)));
+}

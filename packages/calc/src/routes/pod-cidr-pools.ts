@@ -1,0 +1,91 @@
+import { formatAddress, formatCidr, maskCidr, parseCidr } from "@bulrush/ip";
+import { type IPPool, type NodeResource, sameValue } from "@bulrush/model";
+
+/** Settings shared by all pools that are derived from pod CIDRs. */
+export type PodCidrPoolSettings = Pick<IPPool, "vxlan_mode" | "masquerade">;
+
+/**
+ * Merges the datastore's IP pools with one implicit VXLAN pool per pod CIDR, so that nobody has to state the cluster
+ * CIDR. An IPPool with exactly the same CIDR replaces the implicit pool.
+ *
+ * A pod CIDR counts only once its node has joined the network by publishing the CIDR's network address as its VXLAN
+ * address. Until then another CNI may own the routes to that CIDR.
+ */
+export class PodCidrPools {
+  readonly #settings: PodCidrPoolSettings | undefined;
+  readonly #onPool: (cidr: string, pool: IPPool | undefined) => void;
+  readonly #explicit = new Map<string, IPPool>();
+  readonly #cidrsByNode = new Map<string, readonly string[]>();
+  /** A CIDR can be reassigned before its previous Node is deleted, so nodes are counted. */
+  readonly #nodeCounts = new Map<string, number>();
+
+  /** Without `settings`, only the datastore's pools reach `onPool`. */
+  constructor(settings: PodCidrPoolSettings | undefined, onPool: (cidr: string, pool: IPPool | undefined) => void) {
+    this.#settings = settings;
+    this.#onPool = onPool;
+  }
+
+  setPool(cidr: string, pool: IPPool | undefined): void {
+    if (pool === undefined) this.#explicit.delete(cidr);
+    else this.#explicit.set(cidr, pool);
+    this.#emit(cidr);
+  }
+
+  setNode(name: string, node: NodeResource | undefined): void {
+    if (this.#settings === undefined) return;
+    const before = this.#cidrsByNode.get(name) ?? [];
+    const after = node === undefined ? [] : joinedCidrs(node);
+    if (sameValue(before, after)) return;
+    if (after.length === 0) this.#cidrsByNode.delete(name);
+    else this.#cidrsByNode.set(name, after);
+    for (const cidr of after) this.#count(cidr, 1);
+    for (const cidr of before) this.#count(cidr, -1);
+  }
+
+  #count(cidr: string, change: 1 | -1): void {
+    const count = (this.#nodeCounts.get(cidr) ?? 0) + change;
+    if (count === 0) this.#nodeCounts.delete(cidr);
+    else this.#nodeCounts.set(cidr, count);
+    this.#emit(cidr);
+  }
+
+  #emit(cidr: string): void {
+    const settings = this.#nodeCounts.has(cidr) ? this.#settings : undefined;
+    this.#onPool(cidr, this.#explicit.get(cidr) ?? (settings && { ...POOL_DEFAULTS, ...settings, cidr }));
+  }
+}
+
+const POOL_DEFAULTS = {
+  ipip: "",
+  ipip_mode: "",
+  ipam: false,
+  disabled: false,
+  disableBGPExport: false,
+  assignment_mode: "Manual",
+  allowed_uses: [],
+} as const;
+
+/** One pod CIDR of a node, in canonical form. */
+export interface PodNetwork {
+  readonly family: 4 | 6;
+  readonly cidr: string;
+  /** The CIDR's network address: host-local never allocates it, and ptp uses the next address as the gateway. */
+  readonly tunnelAddress: string;
+}
+
+/** Parses a Node's pod CIDRs, keeping their order. Malformed entries are skipped. */
+export function podNetworks(podCidrs: readonly string[] = []): PodNetwork[] {
+  return podCidrs.flatMap((text) => {
+    const parsed = parseCidr(text);
+    if (parsed === undefined) return [];
+    const cidr = maskCidr(parsed);
+    return [{ family: cidr.family, cidr: formatCidr(cidr), tunnelAddress: formatAddress(cidr) }];
+  });
+}
+
+function joinedCidrs({ spec, status }: NodeResource): string[] {
+  const published = [spec?.ipv4VXLANTunnelAddr, spec?.ipv6VXLANTunnelAddr];
+  return podNetworks(status?.podCIDRs)
+    .filter(({ tunnelAddress }) => published.includes(tunnelAddress))
+    .map(({ cidr }) => cidr);
+}
