@@ -240,6 +240,9 @@ importers:
       '@bulrush/typha':
         specifier: workspace:*
         version: link:../typha
+      '@kubernetes/client-node':
+        specifier: 2.0.1
+        version: 2.0.1(bare-buffer@3.7.3)
 
   packages/dataplane:
     dependencies:

@@ -1,7 +1,8 @@
 apiVersion: v2
 name: bulrush
-description: Network policy for Kubernetes - Typha and the agent
+description: Calico-compatible network policy for Kubernetes, with optional pod networking
 type: application
 version: 0.1.0
 appVersion: 0.1.0
 kubeVersion: ">=1.29.0-0"
+keywords: [network-policy, calico, nftables]

@@ -1,76 +1,120 @@
-# The definitions of Calico's kinds are not part of the chart: see deploy/README.md.
-
-installation:
-  # false renders nothing.
-  enabled: true
-  # Ports of the metrics, served when monitoring.enabled.
-  typhaMetricsPort: 9093
-  nodeMetricsPort: 9091
+# README.md describes every value. values.schema.json rejects unknown names and wrong types.
 
 image:
-  typha: bulrush-typha:0.1.0
-  agent: bulrush-agent:0.1.0
+  # Registry path that holds bulrush-typha and bulrush-agent. Leave empty for images loaded onto the nodes.
+  repository: ""
+  # Defaults to the chart's appVersion.
+  tag: ""
   pullPolicy: IfNotPresent
+# For example: [{name: registry-credentials}]
+imagePullSecrets: []
+
+# Pod networking for a cluster that has no CNI plugin. Every Node needs spec.podCIDRs.
+networking:
+  enabled: false
+  # Always or CrossSubnet.
+  vxlanMode: Always
+  natOutgoing: true
+  # 0 detects the MTU.
+  mtu: 0
+
+# With another CNI plugin, start no pod after a reboot until policy is enforced. Implied by networking.enabled.
+cniGate:
+  enabled: false
+
+# The container runtime's CNI directories on the nodes.
+cni:
+  confDir: /etc/cni/net.d
+  binDir: /opt/cni/bin
+
+# Run "bulrush-agent cleanup" on the nodes during "helm uninstall".
+cleanupOnUninstall: true
+cleanupTimeoutSeconds: 180
+
+crds:
+  # Create missing CRDs and upgrade those that Bulrush created. Other CRDs are never changed.
+  install: true
+  # crd.projectcalico.org/v1 or projectcalico.org/v3. Empty uses the group that the cluster already has.
+  apiGroup: ""
 
 certs:
-  # cert-manager, values (below), or existing: the Secrets typha-certs and node-certs and the ConfigMap typha-ca are there.
-  from: existing
+  # generated, cert-manager, values or existing.
+  from: generated
   typha:
-    # PEM. With from: values.
+    commonName: typha-server
+    # PEM, only with "from: values".
     cert: ""
     key: ""
     caBundle: ""
-    commonName: typha-server
   node:
+    commonName: typha-client
     cert: ""
     key: ""
-    commonName: typha-client
 
 typha:
-  replicas: 3
-  # A ladder from nodes to replicas in place of the fixed number.
-  ladder:
+  # A number, or "auto" to follow the node count at each install and upgrade.
+  replicas: auto
+  # Follow the node count continuously, with the cluster-proportional-autoscaler.
+  autoscaler:
     enabled: false
     image: registry.k8s.io/cpa/cluster-proportional-autoscaler:v1.9.0
-    # Pairs of nodes and replicas: the largest that is not above the number of schedulable Linux nodes.
+    # [nodes, replicas] pairs. Empty uses the same steps as "replicas: auto".
     nodesToReplicas: []
-  # More settings, as entries of a container's env: [{name: TYPHA_MAXCONNECTIONSLOWERLIMIT, value: "400"}]
+  podDisruptionBudget:
+    enabled: true
+  logLevel: INFO
   extraEnv: []
+  podLabels: {}
+  podAnnotations: {}
+  priorityClassName: system-cluster-critical
+  nodeSelector:
+    kubernetes.io/os: linux
+  affinity: {}
+  # Added to the tolerations that Typha needs to start on a new cluster.
+  tolerations: []
   resources:
     requests:
       cpu: 250m
       memory: 256Mi
 
 agent:
-  # Interfaces of pods begin with one of these; Typha, which works out their names, gets it too.
+  # Prefix of the pod interfaces that Calico's (cali) or the AWS VPC (eni) CNI plugin creates.
   interfacePrefix: cali
-  # true: somebody else makes the network; no route is written or removed.
+  # Never add or remove routes.
   policyOnly: false
-  # Tunnel addresses and WireGuard: with either, agents get the right to patch nodes/status and to write IPAM.
+  # Allocate tunnel addresses from Calico IPPools. For clusters that use Calico's CNI plugin.
   tunnelAddresses: false
   wireguard: false
+  # A stopped agent leaves its rules in the kernel, so a rolling update opens nothing.
+  maxUnavailable: 10%
+  logLevel: INFO
   extraEnv: []
+  podLabels: {}
+  podAnnotations: {}
+  priorityClassName: system-node-critical
+  nodeSelector:
+    kubernetes.io/os: linux
+  affinity: {}
+  tolerations:
+    - operator: Exists
   resources:
     requests:
       cpu: 100m
       memory: 192Mi
 
-tolerations:
-  - key: CriticalAddonsOnly
-    operator: Exists
-  - effect: NoSchedule
-    operator: Exists
-  - effect: NoExecute
-    operator: Exists
+# The install, uninstall and test hooks. They are scheduled like Typha.
+hooks:
+  resources:
+    requests:
+      cpu: 50m
+      memory: 128Mi
 
 monitoring:
-  # Metrics, their Services, and the ConfigMap grafana-dashboards-config.
+  # Metrics endpoints, their Services and the Grafana dashboards.
   enabled: false
-  # PodMonitors and a PrometheusRule, for the Prometheus operator.
+  typhaPort: 9093
+  agentPort: 9091
+  # PodMonitors and a PrometheusRule. Requires the Prometheus operator's CRDs.
   operator: false
-
-# A tier and policies for our own ports.
-ownPorts:
-  enabled: false
-  nodes: []
-  monitoring: []
+  # Labels by which your Prometheus selects those objects.
+  labels: {}

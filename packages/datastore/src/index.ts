@@ -37,6 +37,7 @@ export { findLegacyData, type LegacyData, legacyDataError } from "./initialise/l
 export type { EtcdDatastoreConfig } from "./etcd/etcd-config.ts";
 export { type EtcdSettings, withEtcdSettings } from "./etcd/etcd-settings.ts";
 export type { DatastoreLogger } from "./logger.ts";
+export { loadKubeConfig } from "./kubernetes/client/load-kubeconfig.ts";
 export type { CalicoGroupVersion, KubernetesDatastoreConfig } from "./kubernetes/kubernetes-config.ts";
 export { type LoadedManifests, loadManifests, type LoadOptions } from "./manifest/load.ts";
 export type { ManifestResource } from "./manifest/resource.ts";

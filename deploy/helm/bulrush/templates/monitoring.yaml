@@ -1,55 +1,58 @@
-{{- if and .Values.installation.enabled .Values.monitoring.enabled }}
-# For a Prometheus that scrapes Services.
-apiVersion: v1
-kind: Service
-metadata:
-  name: calico-typha-metrics
-  namespace: {{ .Release.Namespace }}
-  labels:
-    k8s-app: calico-typha
-  annotations:
-    prometheus.io/scrape: "true"
-    prometheus.io/port: {{ .Values.installation.typhaMetricsPort | quote }}
-spec:
-  clusterIP: None
-  selector:
-    k8s-app: calico-typha
-  ports:
-    - name: metrics
-      port: {{ .Values.installation.typhaMetricsPort }}
-      protocol: TCP
-      targetPort: {{ .Values.installation.typhaMetricsPort }}
----
-apiVersion: v1
-kind: Service
-metadata:
-  name: bulrush-agent-metrics
-  namespace: {{ .Release.Namespace }}
-  labels:
-    k8s-app: bulrush-agent
-  annotations:
-    prometheus.io/scrape: "true"
-    prometheus.io/port: {{ .Values.installation.nodeMetricsPort | quote }}
-spec:
-  clusterIP: None
-  selector:
-    k8s-app: bulrush-agent
-  ports:
-    - name: metrics
-      port: {{ .Values.installation.nodeMetricsPort }}
-      protocol: TCP
-      targetPort: {{ .Values.installation.nodeMetricsPort }}
----
+{{- $monitoring := .Values.monitoring }}
+{{- if $monitoring.enabled -}}
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: grafana-dashboards-config
-  namespace: {{ .Release.Namespace }}
-  labels:
+  {{- include "bulrush.metadata" (list . "grafana-dashboards-config" "bulrush") | nindent 2 }}
     grafana_dashboard: "1"
 data:
-  calico-typha.json: |
-    {{- .Files.Get "files/calico-typha.json" | nindent 4 }}
-  calico-felix.json: |
-    {{- .Files.Get "files/calico-felix.json" | nindent 4 }}
+  {{- (.Files.Glob "files/*.json").AsConfig | nindent 2 }}
+{{- range $component, $port := dict "calico-typha" $monitoring.typhaPort "bulrush-agent" $monitoring.agentPort }}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  {{- include "bulrush.metadata" (list $ (print $component "-metrics") $component) | nindent 2 }}
+  annotations:
+    prometheus.io/scrape: "true"
+    prometheus.io/port: {{ quote $port }}
+spec:
+  clusterIP: None
+  # The metrics of an unready pod explain why it is unready.
+  publishNotReadyAddresses: true
+  selector:
+    k8s-app: {{ $component }}
+  ports:
+    - name: metrics
+      port: {{ $port }}
+      protocol: TCP
+      targetPort: metrics
+{{- if $monitoring.operator }}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PodMonitor
+metadata:
+  {{- mergeOverwrite (include "bulrush.metadata" (list $ $component) | fromYaml) (pick $monitoring "labels") | toYaml | nindent 2 }}
+spec:
+  selector:
+    matchLabels:
+      k8s-app: {{ $component }}
+  podMetricsEndpoints:
+    - port: metrics
+      interval: 15s
+      relabelings:
+        # The dashboards select by these job names.
+        - targetLabel: job
+          replacement: {{ $component }}
+{{- end }}
+{{- end }}
+{{- if $monitoring.operator }}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+metadata:
+  {{- mergeOverwrite (include "bulrush.metadata" (list . "bulrush") | fromYaml) (pick $monitoring "labels") | toYaml | nindent 2 }}
+spec:
+  {{- .Files.Get "files/alerts.yaml" | nindent 2 }}
+{{- end }}
 {{- end }}

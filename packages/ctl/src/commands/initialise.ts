@@ -17,12 +17,16 @@ import { withWriter } from "../store/with-writer.ts";
 export const initialise: Command = {
   name: "initialise",
   summary: "Create what every datastore needs: ClusterInformation and the tiers",
-  usage: ["initialise [--cluster-type TYPE] [--calico-version VERSION]"],
+  usage: ["initialise [--install-crds] [--cluster-type TYPE] [--calico-version VERSION]"],
   description: [
     "Creates the ClusterInformation `default` and the tiers `default`, `kube-admin` and `kube-baseline` where they are missing, and leaves what is there. Typha does the same by itself where it may (TYPHA_INITIALISEDATASTORE); this is for the cases where it may only read.",
     STORE_NOTE,
   ],
   options: [
+    {
+      name: "install-crds",
+      doc: "First create missing CRDs and upgrade those that Bulrush created. Other CRDs are never changed.",
+    },
     { name: "cluster-type", value: "TYPE", doc: "Added to the type of the cluster: k8s, bgp, ..., with commas." },
     { name: "calico-version", value: "VERSION", doc: "Set as the version of the cluster. Default: left as it is." },
   ],
@@ -31,6 +35,8 @@ export const initialise: Command = {
 };
 
 async function runInitialise(args: Arguments, io: CommandIo): Promise<number> {
+  // Imported on demand because the Kubernetes client library is slow to load.
+  if (args.has("install-crds")) await (await import("../install/install-crds.ts")).installCrds(io);
   await withWriter(io, async (writer, signal) => {
     const legacy = await findLegacyData(writer, signal);
     if (legacy !== undefined) throw legacyDataError(legacy);

@@ -73,6 +73,16 @@ export const COMMANDS: readonly CommandEntry[] = [
     load: async () => (await import("./initialise.ts")).initialise,
   },
   {
+    name: "check-install",
+    summary: "Check that Typha and the agent on every node are ready",
+    load: async () => (await import("../install/check-install.ts")).checkInstall,
+  },
+  {
+    name: "cleanup-nodes",
+    summary: "Run bulrush-agent cleanup on every node after an uninstall",
+    load: async () => (await import("../install/cleanup-nodes.ts")).cleanupNodes,
+  },
+  {
     name: "migrate",
     summary: "Copy everything from one datastore into another, with both locked",
     load: async () => (await import("./migrate.ts")).migrate,

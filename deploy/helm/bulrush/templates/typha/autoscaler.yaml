@@ -1,66 +1,29 @@
-{{- if and .Values.installation.enabled .Values.typha.ladder.enabled }}
-# 1 Typha for 1 or 2 nodes, 2 for 3 or 4, from 5 nodes on nodes / 200 + 2 and 3 at least. Edit it in the cluster: it is read
-# every 10 s.
+{{- if .Values.typha.autoscaler.enabled }}
 apiVersion: v1
 kind: ConfigMap
 metadata:
   name: calico-typha-ladder
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ .Release.Namespace | quote }}
   labels:
-    k8s-app: calico-typha-autoscaler
+    {{- include "bulrush.labels" (list . "calico-typha-autoscaler") | nindent 4 }}
 data:
-  {{- if .Values.typha.ladder.nodesToReplicas }}
-  ladder: |
-    {"nodesToReplicas": {{ .Values.typha.ladder.nodesToReplicas | toJson }}}
-  {{- else }}
-  ladder: |
-    {
-      "nodesToReplicas": [
-        [1, 1],
-        [3, 2],
-        [5, 3],
-        [400, 4],
-        [600, 5],
-        [800, 6],
-        [1000, 7],
-        [1200, 8],
-        [1400, 9],
-        [1600, 10],
-        [1800, 11],
-        [2000, 12],
-        [2200, 13],
-        [2400, 14],
-        [2600, 15],
-        [2800, 16],
-        [3000, 17],
-        [3200, 18],
-        [3400, 19],
-        [3600, 20],
-        [3800, 21],
-        [4000, 22],
-        [4200, 23],
-        [4400, 24],
-        [4600, 25],
-        [4800, 26],
-        [5000, 27]
-      ]
-    }
-  {{- end }}
+  {{- $steps := .Values.typha.autoscaler.nodesToReplicas | default (include "bulrush.typha.ladder" . | fromJsonArray) }}
+  ladder: {{ dict "nodesToReplicas" $steps | toJson | squote }}
 ---
 apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: calico-typha-autoscaler
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ .Release.Namespace | quote }}
   labels:
-    k8s-app: calico-typha-autoscaler
+    {{- include "bulrush.labels" (list . "calico-typha-autoscaler") | nindent 4 }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
   name: calico-typha-autoscaler
   labels:
-    k8s-app: calico-typha-autoscaler
+    {{- include "bulrush.labels" (list . "calico-typha-autoscaler") | nindent 4 }}
 rules:
   - apiGroups:
       - ""
@@ -75,7 +38,7 @@ kind: ClusterRoleBinding
 metadata:
   name: calico-typha-autoscaler
   labels:
-    k8s-app: calico-typha-autoscaler
+    {{- include "bulrush.labels" (list . "calico-typha-autoscaler") | nindent 4 }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -83,15 +46,15 @@ roleRef:
 subjects:
   - kind: ServiceAccount
     name: calico-typha-autoscaler
-    namespace: {{ .Release.Namespace }}
+    namespace: {{ .Release.Namespace | quote }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: calico-typha-autoscaler
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ .Release.Namespace | quote }}
   labels:
-    k8s-app: calico-typha-autoscaler
+    {{- include "bulrush.labels" (list . "calico-typha-autoscaler") | nindent 4 }}
 rules:
   - apiGroups:
       - apps
@@ -115,9 +78,9 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: calico-typha-autoscaler
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ .Release.Namespace | quote }}
   labels:
-    k8s-app: calico-typha-autoscaler
+    {{- include "bulrush.labels" (list . "calico-typha-autoscaler") | nindent 4 }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -125,15 +88,15 @@ roleRef:
 subjects:
   - kind: ServiceAccount
     name: calico-typha-autoscaler
-    namespace: {{ .Release.Namespace }}
+    namespace: {{ .Release.Namespace | quote }}
 ---
 apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: calico-typha-autoscaler
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ .Release.Namespace | quote }}
   labels:
-    k8s-app: calico-typha-autoscaler
+    {{- include "bulrush.labels" (list . "calico-typha-autoscaler") | nindent 4 }}
 spec:
   replicas: 1
   selector:
@@ -145,28 +108,16 @@ spec:
         k8s-app: calico-typha-autoscaler
     spec:
       serviceAccountName: calico-typha-autoscaler
-      priorityClassName: system-cluster-critical
-      nodeSelector:
-        kubernetes.io/os: linux
-      tolerations:
-        - key: CriticalAddonsOnly
-          operator: Exists
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 65534
-        runAsGroup: 65534
-        seccompProfile:
-          type: RuntimeDefault
+      {{- include "bulrush.helperPod" (list . list) | nindent 6 }}
       containers:
         - name: autoscaler
-          image: {{ .Values.typha.ladder.image }}
+          image: {{ .Values.typha.autoscaler.image }}
           command:
             - /cluster-proportional-autoscaler
             - --namespace=$(NAMESPACE)
             - --configmap=calico-typha-ladder
             - --target=deployment/calico-typha
-            # Linux nodes; those of AKS that are no machines do not count.
-            - --nodelabels=kubernetes.io/os=linux,type!=virtual-kubelet
+            - --nodelabels={{ range $key, $value := .Values.typha.nodeSelector }}{{ $key }}={{ $value }},{{ end }}type!=virtual-kubelet
             - --poll-period-seconds=10
             - --logtostderr=true
           env:
@@ -174,12 +125,7 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.namespace
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities:
-              drop:
-                - ALL
+          {{- include "bulrush.containerDefaults" (list . list) | nindent 10 }}
           resources:
             requests:
               cpu: 20m

@@ -1,0 +1,245 @@
+{{/*
+Object names do not include the release name. A node can have only one agent, so Helm should refuse a second release.
+Templates with several arguments take a list whose first item is the root context.
+*/}}
+
+{{/* Labels of a pod. Arguments: root, component. Selectors use k8s-app alone. */}}
+{{- define "bulrush.podLabels" -}}
+k8s-app: {{ last . }}
+app.kubernetes.io/name: bulrush
+app.kubernetes.io/instance: {{ (first .).Release.Name | quote }}
+app.kubernetes.io/component: {{ last . }}
+{{- end }}
+
+{{/* Labels of any other object. Arguments: root, component. */}}
+{{- define "bulrush.labels" -}}
+{{- $root := first . -}}
+{{ include "bulrush.podLabels" . }}
+app.kubernetes.io/version: {{ $root.Chart.AppVersion | quote }}
+app.kubernetes.io/managed-by: {{ $root.Release.Service }}
+helm.sh/chart: {{ printf "%s-%s" $root.Chart.Name $root.Chart.Version | replace "+" "_" | trunc 63 }}
+{{- end }}
+
+{{/* Metadata of a namespaced object. Arguments: root, name, and the component if it differs from the name. */}}
+{{- define "bulrush.metadata" -}}
+name: {{ index . 1 }}
+namespace: {{ (first .).Release.Namespace | quote }}
+labels:
+  {{- include "bulrush.labels" (list (first .) (last .)) | nindent 2 }}
+{{- end }}
+
+{{/* Image reference. Arguments: root, image name. */}}
+{{- define "bulrush.image" -}}
+{{- $image := (first .).Values.image -}}
+{{- /* toJson keeps a numeric tag such as 20260101 out of exponent notation. */ -}}
+{{- $tag := toJson $image.tag | trimAll "\"" | default (first .).Chart.AppVersion -}}
+{{ printf "%s/%s:%s" (trimSuffix "/" $image.repository) (last .) $tag | trimPrefix "/" | quote }}
+{{- end }}
+
+{{/* Pod fields for running before the cluster has a pod network or DNS. Arguments: root, .Values.typha or .Values.agent. */}}
+{{- define "bulrush.podDefaults" -}}
+hostNetwork: true
+dnsPolicy: Default
+enableServiceLinks: false
+{{- with (first .).Values.imagePullSecrets }}
+imagePullSecrets:
+  {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- with (last .).priorityClassName }}
+priorityClassName: {{ quote . }}
+{{- end }}
+{{- with (last .).nodeSelector }}
+nodeSelector:
+  {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- end }}
+
+{{- define "bulrush.nonRoot" -}}
+securityContext:
+  runAsNonRoot: true
+  runAsUser: 10001
+  runAsGroup: 10001
+  fsGroup: 10001
+  seccompProfile:
+    type: RuntimeDefault
+{{- end }}
+
+{{/* Fields of every container. Arguments: root, capabilities. */}}
+{{- define "bulrush.containerDefaults" -}}
+imagePullPolicy: {{ (first .).Values.image.pullPolicy }}
+terminationMessagePolicy: FallbackToLogsOnError
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities:
+    drop: [ALL]
+    {{- with last . }}
+    add: [{{ join ", " . }}]
+    {{- end }}
+envFrom:
+  # Overrides KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT on clusters without kube-proxy.
+  - configMapRef:
+      name: kubernetes-services-endpoint
+      optional: true
+{{- end }}
+
+{{/* An env list in which extraEnv replaces entries of the same name. Arguments: the chart's entries as YAML, extraEnv. */}}
+{{- define "bulrush.mergeEnv" -}}
+{{- $extra := last . | default list }}
+{{- $overridden := list }}
+{{- range $extra }}{{ $overridden = append $overridden .name }}{{ end }}
+{{- $env := list }}
+{{- range first . | fromYamlArray }}
+  {{- if not (has .name $overridden) }}{{ $env = append $env . }}{{ end }}
+{{- end }}
+{{- concat $env $extra | toYaml }}
+{{- end }}
+
+{{/* Settings on which every reader of the datastore must agree. */}}
+{{- define "bulrush.datastoreEnv" -}}
+- name: DATASTORE_TYPE
+  value: kubernetes
+{{- with .Values.crds.apiGroup }}
+- name: CALICO_API_GROUP
+  value: {{ . }}
+{{- end }}
+{{- if .Values.networking.enabled }}
+- name: USE_POD_CIDR
+  value: "true"
+{{- end }}
+{{- if ne .Values.agent.interfacePrefix "cali" }}
+- name: FELIX_INTERFACEPREFIX
+  value: {{ .Values.agent.interfacePrefix | quote }}
+{{- end }}
+{{- end }}
+
+{{/* Liveness and readiness probes. Argument: the health port. */}}
+{{- define "bulrush.probes" -}}
+livenessProbe:
+  httpGet:
+    host: localhost
+    path: /liveness
+    port: {{ . }}
+  initialDelaySeconds: 30
+  periodSeconds: 30
+  timeoutSeconds: 10
+readinessProbe:
+  httpGet:
+    host: localhost
+    path: /readiness
+    port: {{ . }}
+  periodSeconds: 5
+  timeoutSeconds: 10
+{{- end }}
+
+{{/* The volume with tls.crt, tls.key and ca.crt. Arguments: root, Secret name. */}}
+{{- define "bulrush.tlsVolume" -}}
+- name: tls
+  projected:
+    defaultMode: 288 # 0440
+    sources:
+      - secret:
+          name: {{ last . }}
+          items:
+            - {key: tls.crt, path: tls.crt}
+            - {key: tls.key, path: tls.key}
+      {{- if eq (first .).Values.certs.from "cert-manager" }}
+            - {key: ca.crt, path: ca.crt}
+      {{- else }}
+      - configMap:
+          name: typha-ca
+          items:
+            - {key: caBundle, path: ca.crt}
+      {{- end }}
+{{- end }}
+
+{{/*
+A ServiceAccount with its roles and bindings. Takes a dict: root, name, and optionally component, Role and ClusterRole
+(rules as YAML) and hook (the Helm events during which the objects exist).
+*/}}
+{{- define "bulrush.rbac" -}}
+{{- $metadata := include "bulrush.metadata" (list .root .name (.component | default .name)) | fromYaml }}
+{{- with .hook }}
+  {{- $_ := set $metadata "annotations" (include "bulrush.hookDependency" . | fromYaml) }}
+{{- end -}}
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  {{- toYaml $metadata | nindent 2 }}
+{{- range $kind, $scoped := dict "Role" $metadata "ClusterRole" (omit $metadata "namespace") }}
+{{- with get $ $kind | trim }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: {{ $kind }}
+metadata:
+  {{- toYaml $scoped | nindent 2 }}
+rules:
+  {{- nindent 2 . }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: {{ $kind }}Binding
+metadata:
+  {{- toYaml $scoped | nindent 2 }}
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: {{ $kind }}
+  name: {{ $.name }}
+subjects:
+  - kind: ServiceAccount
+    name: {{ $.name }}
+    namespace: {{ $metadata.namespace | quote }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/* Annotations of an object that a hook's pod needs. Argument: the Helm events. */}}
+{{- define "bulrush.hookDependency" -}}
+helm.sh/hook: {{ . }}
+helm.sh/hook-weight: "-1"
+helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded,hook-failed
+{{- end }}
+
+{{/* Fields of an unprivileged pod that may run wherever Typha may. Arguments: root, additional tolerations. */}}
+{{- define "bulrush.helperPod" -}}
+{{- $root := first . -}}
+{{ include "bulrush.podDefaults" (list $root $root.Values.typha) }}
+{{ include "bulrush.nonRoot" $root }}
+{{- with ($root.Values.typha.affinity).nodeAffinity }}
+affinity:
+  nodeAffinity:
+    {{- toYaml . | nindent 4 }}
+{{- end }}
+tolerations:
+  {{- concat (include "bulrush.typha.tolerations" $root | fromYamlArray) (last .) | toYaml | nindent 2 }}
+{{- end }}
+
+{{/*
+Spec of a hook's pod, which runs bulrushctl once, even if every node is cordoned.
+Takes a dict: root, name (of the ServiceAccount), args, and optionally configMap (mounted at /etc/bulrush).
+*/}}
+{{- define "bulrush.hookPod" -}}
+serviceAccountName: {{ .name }}
+restartPolicy: Never
+terminationGracePeriodSeconds: 1
+{{ include "bulrush.helperPod" (list .root (list (dict "key" "node.kubernetes.io/unschedulable" "operator" "Exists"))) }}
+containers:
+  - name: bulrushctl
+    image: {{ include "bulrush.image" (list .root "bulrush-typha") }}
+    command: [bulrushctl]
+    args: {{ toJson .args }}
+    {{- include "bulrush.containerDefaults" (list .root list) | nindent 4 }}
+    env:
+      {{- include "bulrush.datastoreEnv" .root | nindent 6 }}
+    resources:
+      {{- toYaml .root.Values.hooks.resources | nindent 6 }}
+{{- with .configMap }}
+    volumeMounts:
+      - name: config
+        mountPath: /etc/bulrush
+        readOnly: true
+volumes:
+  - name: config
+    configMap:
+      name: {{ . }}
+{{- end }}
+{{- end }}

@@ -1,0 +1,176 @@
+{{/* The agent and the cleanup hook share these templates, so that cleanup finds everything the agent wrote. */}}
+
+{{/* Non-empty if the agent installs CNI plugins. */}}
+{{- define "bulrush.agent.installsCni" -}}
+{{ if or .Values.networking.enabled .Values.cniGate.enabled }}true{{ end }}
+{{- end }}
+
+{{- define "bulrush.agent.pod" -}}
+{{ include "bulrush.podDefaults" (list . .Values.agent) }}
+{{- with .Values.agent.tolerations }}
+tolerations:
+  {{- toYaml . | nindent 2 }}
+{{- end }}
+securityContext:
+  # The host paths belong to root.
+  runAsUser: 0
+  seccompProfile:
+    type: RuntimeDefault
+{{- end }}
+
+{{- define "bulrush.agent.container" -}}
+{{- $capabilities := list "NET_ADMIN" }}
+{{- /* The CNI binary directory often belongs to a user other than root. */}}
+{{- if include "bulrush.agent.installsCni" . }}{{ $capabilities = append $capabilities "DAC_OVERRIDE" }}{{ end -}}
+image: {{ include "bulrush.image" (list . "bulrush-agent") }}
+{{ include "bulrush.containerDefaults" (list . $capabilities) }}
+resources:
+  {{- toYaml .Values.agent.resources | nindent 2 }}
+{{- end }}
+
+{{/* Settings that describe the node and its dataplane. */}}
+{{- define "bulrush.agent.nodeEnv" -}}
+{{ include "bulrush.datastoreEnv" . }}
+- {name: FELIX_DATASTORETYPE, value: kubernetes}
+- name: FELIX_FELIXHOSTNAME
+  valueFrom:
+    fieldRef: {fieldPath: spec.nodeName}
+- {name: FELIX_LOGFILEPATH, value: none}
+- {name: FELIX_LOGSEVERITYSCREEN, value: {{ .Values.agent.logLevel }}}
+# Traffic from a pod to its own node is governed by the pod's egress policy alone.
+- {name: FELIX_DEFAULTENDPOINTTOHOSTACTION, value: ACCEPT}
+- {name: FELIX_STATEDIR, value: /var/lib/bulrush}
+- {name: FELIX_ENDPOINTSTATUSPATHPREFIX, value: /var/run/calico}
+# /proc/sys is read-only in an unprivileged container.
+- {name: BULRUSH_PROC_SYS_DIR, value: /host/proc/sys}
+# Always set, so that the agent can remove its CNI configuration after the gate is turned off.
+- {name: FELIX_CNICONFDIR, value: /host/etc/cni/net.d}
+{{- if include "bulrush.agent.installsCni" . }}
+- {name: FELIX_CNIBINDIR, value: /host/opt/cni/bin}
+- {name: FELIX_CNIGATEENABLED, value: "true"}
+{{- end }}
+{{- if .Values.networking.enabled }}
+- {name: FELIX_NETWORKINGENABLED, value: "true"}
+- {name: FELIX_NETWORKINGVXLANMODE, value: {{ .Values.networking.vxlanMode }}}
+- {name: FELIX_NETWORKINGNATOUTGOING, value: {{ .Values.networking.natOutgoing | quote }}}
+{{- with .Values.networking.mtu }}
+- {name: FELIX_VXLANMTU, value: {{ quote . }}}
+- {name: FELIX_VXLANMTUV6, value: {{ quote . }}}
+{{- end }}
+{{- end }}
+{{- if .Values.agent.policyOnly }}
+- {name: FELIX_ROUTESYNCDISABLED, value: "true"}
+- {name: FELIX_REMOVEEXTERNALROUTES, value: "false"}
+- {name: FELIX_IPFORWARDING, value: Disabled}
+{{- end }}
+{{- if or .Values.agent.tunnelAddresses .Values.agent.wireguard }}
+- {name: FELIX_TUNNELADDRESSES, value: Enabled}
+{{- end }}
+{{- if .Values.agent.wireguard }}
+- {name: FELIX_WIREGUARDENABLED, value: "true"}
+{{- end }}
+{{- end }}
+
+{{/* All settings of the running agent. */}}
+{{- define "bulrush.agent.env" -}}
+{{ include "bulrush.agent.nodeEnv" . }}
+- {name: FELIX_TYPHAK8SNAMESPACE, value: {{ .Release.Namespace | quote }}}
+- {name: FELIX_TYPHAK8SSERVICENAME, value: calico-typha}
+- {name: FELIX_TYPHACAFILE, value: /etc/bulrush/tls/ca.crt}
+- {name: FELIX_TYPHACERTFILE, value: /etc/bulrush/tls/tls.crt}
+- {name: FELIX_TYPHAKEYFILE, value: /etc/bulrush/tls/tls.key}
+- {name: FELIX_TYPHACN, value: {{ .Values.certs.typha.commonName | quote }}}
+{{- if eq .Values.certs.from "existing" }}
+- name: FELIX_TYPHAURISAN
+  valueFrom:
+    secretKeyRef: {name: typha-certs, key: uri-san, optional: true}
+{{- end }}
+- {name: FELIX_HEALTHENABLED, value: "true"}
+- {name: FELIX_HEALTHPORT, value: "9099"}
+{{- if .Values.monitoring.enabled }}
+- {name: FELIX_PROMETHEUSMETRICSENABLED, value: "true"}
+- {name: FELIX_PROMETHEUSMETRICSPORT, value: {{ .Values.monitoring.agentPort | quote }}}
+{{- end }}
+{{- end }}
+
+{{- define "bulrush.agent.volumeMounts" -}}
+- {name: state, mountPath: /var/lib/bulrush}
+- {name: var-run-calico, mountPath: /var/run/calico}
+- {name: var-lib-calico, mountPath: /var/lib/calico}
+- {name: proc-sys-net, mountPath: /host/proc/sys/net}
+- {name: cni-conf, mountPath: /host/etc/cni/net.d}
+{{- if include "bulrush.agent.installsCni" . }}
+- {name: cni-bin, mountPath: /host/opt/cni/bin}
+{{- end }}
+- {name: tmp, mountPath: /tmp}
+{{- end }}
+
+{{- define "bulrush.agent.volumes" -}}
+- name: state
+  hostPath: {path: /var/lib/bulrush, type: DirectoryOrCreate}
+- name: var-run-calico
+  hostPath: {path: /var/run/calico, type: DirectoryOrCreate}
+- name: var-lib-calico
+  hostPath: {path: /var/lib/calico, type: DirectoryOrCreate}
+- name: proc-sys-net
+  hostPath: {path: /proc/sys/net, type: Directory}
+- name: cni-conf
+  hostPath: {path: {{ .Values.cni.confDir | quote }}, type: DirectoryOrCreate}
+{{- if include "bulrush.agent.installsCni" . }}
+- name: cni-bin
+  hostPath: {path: {{ .Values.cni.binDir | quote }}, type: DirectoryOrCreate}
+{{- end }}
+- name: tmp
+  emptyDir: {}
+{{- end }}
+
+{{/* The agent needs the API server only to find Typha, unless it manages the network. */}}
+{{- define "bulrush.agent.rules" -}}
+- apiGroups: [discovery.k8s.io]
+  resources: [endpointslices]
+  verbs: [get, list, watch]
+{{- end }}
+
+{{- define "bulrush.agent.clusterRules" -}}
+{{- $ipam := or .Values.agent.tunnelAddresses .Values.agent.wireguard }}
+{{- if or $ipam .Values.networking.enabled }}
+- apiGroups: [""]
+  resources: [nodes]
+  verbs: [get{{ if $ipam }}, list, watch{{ end }}]
+# Node addresses, WireGuard keys and the NetworkUnavailable condition.
+- apiGroups: [""]
+  resources: [nodes/status]
+  verbs: [patch]
+{{- end }}
+{{- if $ipam }}
+- apiGroups: [crd.projectcalico.org, projectcalico.org]
+  resources: [ippools, ipreservations, ipamconfigs, ipamconfigurations]
+  verbs: [get, list, watch]
+- apiGroups: [crd.projectcalico.org, projectcalico.org]
+  resources: [ipamblocks, ipamhandles, blockaffinities]
+  verbs: [get, list, watch, create, update, delete]
+{{- end }}
+{{- end }}
+
+{{/*
+The nodes that should run an agent, in Calico's selector syntax, for "bulrushctl wait". matchFields, Gt and Lt have no
+equivalent and are ignored, so the result can include too many nodes but never too few.
+*/}}
+{{- define "bulrush.agent.nodeSelector" -}}
+{{- $all := list }}
+{{- range $key, $value := .Values.agent.nodeSelector }}
+  {{- $all = append $all (printf "%s == '%s'" $key $value) }}
+{{- end }}
+{{- $terms := list }}
+{{- range (((.Values.agent.affinity).nodeAffinity).requiredDuringSchedulingIgnoredDuringExecution).nodeSelectorTerms }}
+  {{- $parts := list }}
+  {{- range .matchExpressions }}
+    {{- $set := printf "{'%s'}" (join "', '" .values) }}
+    {{- $forms := dict "In" (print .key " in " $set) "NotIn" (print .key " not in " $set) "Exists" (printf "has(%s)" .key) "DoesNotExist" (printf "!has(%s)" .key) }}
+    {{- $parts = append $parts (get $forms .operator) }}
+  {{- end }}
+  {{- $terms = append $terms (compact $parts | join " && " | default "all()") }}
+{{- end }}
+{{- with $terms }}{{ $all = append $all (printf "(%s)" (join " || " .)) }}{{ end }}
+{{- join " && " $all | default "all()" }}
+{{- end }}

@@ -1,0 +1,56 @@
+{{- if eq .Values.certs.from "cert-manager" -}}
+apiVersion: cert-manager.io/v1
+kind: Issuer
+metadata:
+  {{- include "bulrush.metadata" (list . "bulrush-self-signed" "calico-typha") | nindent 2 }}
+spec:
+  selfSigned: {}
+---
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata:
+  {{- include "bulrush.metadata" (list . "bulrush-ca" "calico-typha") | nindent 2 }}
+spec:
+  isCA: true
+  commonName: bulrush-ca
+  secretName: bulrush-ca
+  duration: 87600h
+  privateKey:
+    algorithm: ECDSA
+    size: 256
+    # Certificates issued before the CA is renewed must stay valid.
+    rotationPolicy: Never
+  issuerRef:
+    kind: Issuer
+    name: bulrush-self-signed
+---
+apiVersion: cert-manager.io/v1
+kind: Issuer
+metadata:
+  {{- include "bulrush.metadata" (list . "bulrush-ca" "calico-typha") | nindent 2 }}
+spec:
+  ca:
+    secretName: bulrush-ca
+{{- range $name, $identity := dict "typha-certs" .Values.certs.typha "node-certs" .Values.certs.node }}
+---
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata:
+  {{- include "bulrush.metadata" (list $ $name "calico-typha") | nindent 2 }}
+spec:
+  commonName: {{ quote $identity.commonName }}
+  dnsNames: [{{ quote $identity.commonName }}]
+  secretName: {{ $name }}
+  duration: 2160h
+  renewBefore: 720h
+  privateKey:
+    algorithm: ECDSA
+    size: 256
+    rotationPolicy: Always
+  {{- /* Typha is a client too: replicas ask each other for their load. */}}
+  usages: [digital signature, client auth{{ if eq $name "typha-certs" }}, server auth{{ end }}]
+  issuerRef:
+    kind: Issuer
+    name: bulrush-ca
+{{- end }}
+{{- end }}

@@ -1,0 +1,87 @@
+{{- $typha := .Values.typha }}
+{{- $replicas := include "bulrush.typha.replicas" . | int -}}
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  {{- include "bulrush.metadata" (list . "calico-typha") | nindent 2 }}
+spec:
+  {{- if not $typha.autoscaler.enabled }}
+  replicas: {{ $replicas }}
+  {{- end }}
+  revisionHistoryLimit: 2
+  selector:
+    matchLabels:
+      k8s-app: calico-typha
+  strategy:
+    type: RollingUpdate
+    rollingUpdate:
+      maxSurge: 100%
+      # Without a spare node, a new replica can start only after an old one has released the host port.
+      maxUnavailable: 1
+  template:
+    metadata:
+      labels:
+        {{- merge (include "bulrush.podLabels" (list . "calico-typha") | fromYaml) ($typha.podLabels | default dict) | toYaml | nindent 8 }}
+      annotations:
+        {{- merge dict ($typha.podAnnotations | default dict) (dict "cluster-autoscaler.kubernetes.io/safe-to-evict" "true") | toYaml | nindent 8 }}
+    spec:
+      serviceAccountName: bulrush-typha
+      terminationGracePeriodSeconds: 300
+      {{- include "bulrush.podDefaults" (list . $typha) | nindent 6 }}
+      {{- include "bulrush.nonRoot" . | nindent 6 }}
+      tolerations:
+        {{- include "bulrush.typha.tolerations" . | nindent 8 }}
+      {{- with $typha.affinity }}
+      affinity:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: topology.kubernetes.io/zone
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              k8s-app: calico-typha
+      containers:
+        - name: calico-typha
+          image: {{ include "bulrush.image" (list . "bulrush-typha") }}
+          {{- include "bulrush.containerDefaults" (list . list) | nindent 10 }}
+          env:
+            {{- include "bulrush.mergeEnv" (list (include "bulrush.typha.env" .) $typha.extraEnv) | nindent 12 }}
+          ports:
+            - name: calico-typha
+              containerPort: 5473
+              protocol: TCP
+            {{- if .Values.monitoring.enabled }}
+            - name: metrics
+              containerPort: {{ .Values.monitoring.typhaPort }}
+              protocol: TCP
+            {{- end }}
+          {{- include "bulrush.probes" 9098 | nindent 10 }}
+          resources:
+            {{- toYaml $typha.resources | nindent 12 }}
+          volumeMounts:
+            - {name: tls, mountPath: /etc/bulrush/tls, readOnly: true}
+            - {name: tmp, mountPath: /tmp}
+      volumes:
+        {{- include "bulrush.tlsVolume" (list . "typha-certs") | nindent 8 }}
+        - name: tmp
+          emptyDir: {}
+{{- if and $typha.podDisruptionBudget.enabled (or $typha.autoscaler.enabled (ge $replicas 3)) }}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  {{- include "bulrush.metadata" (list . "calico-typha") | nindent 2 }}
+spec:
+  {{- if $typha.autoscaler.enabled }}
+  maxUnavailable: 1
+  {{- else }}
+  # With maxUnavailable, one replica left Pending after the cluster shrinks would block every drain.
+  minAvailable: 1
+  {{- end }}
+  unhealthyPodEvictionPolicy: AlwaysAllow
+  selector:
+    matchLabels:
+      k8s-app: calico-typha
+{{- end }}

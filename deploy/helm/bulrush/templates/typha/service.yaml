@@ -1,0 +1,13 @@
+# Agents and Typha replicas find each other through this Service's EndpointSlices.
+apiVersion: v1
+kind: Service
+metadata:
+  {{- include "bulrush.metadata" (list . "calico-typha") | nindent 2 }}
+spec:
+  selector:
+    k8s-app: calico-typha
+  ports:
+    - name: calico-typha
+      port: 5473
+      protocol: TCP
+      targetPort: calico-typha

@@ -1,0 +1,34 @@
+{{- /* Checks that involve several values. values.schema.json checks each value alone. Renders nothing. */}}
+{{- $certs := .Values.certs }}
+{{- range $field, $pem := dict "typha.cert" $certs.typha.cert "typha.key" $certs.typha.key "typha.caBundle" $certs.typha.caBundle "node.cert" $certs.node.cert "node.key" $certs.node.key }}
+  {{- if and (eq $certs.from "values") (not $pem) }}
+    {{- fail (printf "certs.%s is required when certs.from is \"values\"" $field) }}
+  {{- else if and (ne $certs.from "values") $pem }}
+    {{- fail (printf "certs.%s would be ignored because certs.from is %q; set certs.from=values" $field $certs.from) }}
+  {{- end }}
+{{- end }}
+{{- if eq $certs.typha.commonName $certs.node.commonName }}
+  {{- fail "certs.node.commonName must differ from certs.typha.commonName, or any agent could impersonate Typha" }}
+{{- end }}
+
+{{- range $field := list "policyOnly" "tunnelAddresses" "wireguard" }}
+  {{- if and $.Values.networking.enabled (get $.Values.agent $field) }}
+    {{- fail (printf "agent.%s cannot be combined with networking.enabled; it is for clusters that have a CNI plugin" $field) }}
+  {{- end }}
+{{- end }}
+
+{{- if and .Values.typha.autoscaler.enabled (ne (toString .Values.typha.replicas) "auto") }}
+  {{- fail "typha.replicas must be \"auto\" when typha.autoscaler.enabled is true" }}
+{{- end }}
+
+{{- if and .Values.monitoring.operator (not .Values.monitoring.enabled) }}
+  {{- fail "monitoring.operator requires monitoring.enabled=true" }}
+{{- end }}
+{{- $hostPorts := dict "5473" "Typha's sync server" "9097" "Typha's admin API" "9098" "Typha's health server" "9099" "the agent's health server" }}
+{{- range $field := list "typhaPort" "agentPort" }}
+  {{- $port := get $.Values.monitoring $field | toString }}
+  {{- with get $hostPorts $port }}
+    {{- fail (printf "monitoring.%s: host port %s is already used by %s" $field $port .) }}
+  {{- end }}
+  {{- $_ := set $hostPorts $port (print "monitoring." $field) }}
+{{- end }}

@@ -1,0 +1,112 @@
+import { readFile } from "node:fs/promises";
+import { messageOf } from "@bulrush/base";
+import { loadKubeConfig } from "@bulrush/datastore";
+import {
+  AppsV1Api,
+  BatchV1Api,
+  CoreV1Api,
+  type KubeConfig,
+  loadYaml,
+  type V1DaemonSet,
+  type V1OwnerReference,
+} from "@kubernetes/client-node";
+import type { Arguments } from "../cli/arguments.ts";
+import type { Command } from "../cli/command.ts";
+import type { CommandIo } from "../cli/io.ts";
+import { inputError } from "../errors.ts";
+import { readDaemonSetState } from "./daemon-set-state.ts";
+import { kubernetesSettings, type Progress, request, requestIfFound, timeoutMsOf, waitFor } from "./kubernetes.ts";
+
+const DEFAULT_TIMEOUT_SECONDS = 180;
+
+/** bulrushctl cleanup-nodes */
+export const cleanupNodes: Command = {
+  name: "cleanup-nodes",
+  summary: "Run bulrush-agent cleanup on every node after an uninstall",
+  usage: ["cleanup-nodes -f FILE [--owner-job NAME] [--timeout SECS]"],
+  description: [
+    "Creates the DaemonSet in FILE, whose pods become ready when their node is clean, waits for them, and deletes it. Does not wait for unreachable nodes. Names the nodes that were not cleaned and exits with 1 if there are any. `helm uninstall` runs this command.",
+  ],
+  options: [
+    { name: "file", short: "f", value: "FILE", doc: "Manifest of the cleanup DaemonSet." },
+    {
+      name: "owner-job",
+      value: "NAME",
+      doc: "Job that owns the DaemonSet, so that it is garbage collected if this command is killed.",
+    },
+    { name: "timeout", value: "SECS", doc: `Default: ${DEFAULT_TIMEOUT_SECONDS}.` },
+  ],
+  examples: [{ what: "wait up to ten minutes", line: "bulrushctl cleanup-nodes -f daemonset.yaml --timeout 600" }],
+  run,
+};
+
+async function run(args: Arguments, io: CommandIo): Promise<number> {
+  const timeoutMs = timeoutMsOf(args, DEFAULT_TIMEOUT_SECONDS);
+  const manifest = await readManifest(args.need("file"));
+  const { name = "", namespace = "default" } = manifest.metadata ?? {};
+  const kube = await loadKubeConfig(kubernetesSettings(io));
+  const apps = kube.makeApiClient(AppsV1Api);
+  const deleteDaemonSet = (): Promise<unknown> =>
+    requestIfFound(`delete DaemonSet ${namespace}/${name}`, apps.deleteNamespacedDaemonSet({ namespace, name }));
+
+  const job = args.get("owner-job");
+  const ownerReferences = job === undefined ? [] : [await referenceToJob(kube, namespace, job)];
+  const body = { ...manifest, metadata: { ...manifest.metadata, ownerReferences } };
+  // Ready pods of an interrupted run say nothing about the nodes' present state.
+  await deleteDaemonSet();
+  await request(`create DaemonSet ${namespace}/${name}`, apps.createNamespacedDaemonSet({ namespace, body }));
+  try {
+    const uncleaned = await waitFor(io, timeoutMs, () => observeCleanup(kube, namespace, name));
+    if (uncleaned.length === 0) return 0;
+    await io.err.write(
+      `error: Some nodes were not cleaned:\n  ${uncleaned.join("\n  ")}\n` +
+        'They keep the last policy and drop the traffic of new pods. See "Clean up nodes later" in deploy/README.md.\n',
+    );
+    return 1;
+  } finally {
+    await deleteDaemonSet();
+    await deleteOtherHooks(kube, namespace);
+  }
+}
+
+async function readManifest(file: string): Promise<V1DaemonSet> {
+  try {
+    const manifest = loadYaml<V1DaemonSet>(await readFile(file, "utf8"));
+    if (manifest.kind !== "DaemonSet" || !manifest.metadata?.name) throw new Error("expected a DaemonSet with a name");
+    return manifest;
+  } catch (error) {
+    throw inputError(`Cannot read ${file}: ${messageOf(error)}`, error);
+  }
+}
+
+async function referenceToJob(kube: KubeConfig, namespace: string, name: string): Promise<V1OwnerReference> {
+  const batch = kube.makeApiClient(BatchV1Api);
+  const job = await request(`get Job ${namespace}/${name}`, batch.readNamespacedJob({ namespace, name }));
+  return { apiVersion: "batch/v1", kind: "Job", name, uid: job.metadata?.uid ?? "" };
+}
+
+async function observeCleanup(kube: KubeConfig, namespace: string, name: string): Promise<Progress> {
+  const { desired, ready, unready, rolledOut } = await readDaemonSetState(kube, namespace, name);
+  const summary = `Cleaned ${ready} of ${desired} nodes`;
+  const pending = unready.map(({ node, reason }) => `node ${node}: ${reason}`);
+  if (!rolledOut) {
+    const waiting = `Waiting for DaemonSet ${name} to create its pods`;
+    return { summary: waiting, pending: [...pending, waiting] };
+  }
+  for (const { node } of unready) if (await isReachable(kube, node)) return { summary, pending };
+  return { summary, pending: unready.map(({ node }) => `node ${node}: unreachable`), final: true };
+}
+
+/** Ready=False still counts: a node without a CNI plugin runs host-network pods. */
+async function isReachable(kube: KubeConfig, name: string): Promise<boolean> {
+  const node = await request(`get Node ${name}`, kube.makeApiClient(CoreV1Api).readNode({ name }));
+  return node.status?.conditions?.find(({ type }) => type === "Ready")?.status !== "Unknown";
+}
+
+/** Helm leaves the pod of `helm test` and the Job of a failed install behind. */
+async function deleteOtherHooks(kube: KubeConfig, namespace: string): Promise<void> {
+  const pod = { namespace, name: "bulrush-test" };
+  await requestIfFound(`delete Pod ${pod.name}`, kube.makeApiClient(CoreV1Api).deleteNamespacedPod(pod));
+  const job = { namespace, name: "bulrush-initialize", propagationPolicy: "Background" };
+  await requestIfFound(`delete Job ${job.name}`, kube.makeApiClient(BatchV1Api).deleteNamespacedJob(job));
+}

@@ -1,0 +1,88 @@
+import { messageOf, sleep, systemClock } from "@bulrush/base";
+import { datastoreConfigFromEnvironment, type KubernetesDatastoreConfig } from "@bulrush/datastore";
+import { ApiException } from "@kubernetes/client-node";
+import type { Arguments } from "../cli/arguments.ts";
+import type { CommandIo } from "../cli/io.ts";
+import { CtlError, inputError, usageError } from "../errors.ts";
+
+const POLL_INTERVAL_MS = 1000;
+
+/** The Kubernetes connection settings in the environment. @throws CtlError if it selects another datastore. */
+export function kubernetesSettings(io: CommandIo): KubernetesDatastoreConfig {
+  const config = datastoreConfigFromEnvironment({ DATASTORE_TYPE: "kubernetes", ...io.env });
+  if (config.type !== "kubernetes") throw usageError(`This needs DATASTORE_TYPE=kubernetes, not ${config.type}`);
+  return config;
+}
+
+/** Awaits an API request. @throws CtlError "Failed to OPERATION: reason". */
+export async function request<T>(operation: string, response: Promise<T>): Promise<T> {
+  try {
+    return await response;
+  } catch (error) {
+    throw inputError(`Failed to ${operation}: ${reasonOf(error)}`, error);
+  }
+}
+
+/** Like {@link request}, but resolves with undefined if the object does not exist. */
+export function requestIfFound<T>(operation: string, response: Promise<T>): Promise<T | undefined> {
+  return request(
+    operation,
+    response.catch((error: unknown) => {
+      if (error instanceof ApiException && error.code === 404) return undefined;
+      throw error;
+    }),
+  );
+}
+
+function reasonOf(error: unknown): string {
+  if (!(error instanceof ApiException)) return messageOf(error);
+  try {
+    return `${error.code} ${(JSON.parse(String(error.body)) as { message: string }).message}`;
+  } catch {
+    return `HTTP status ${error.code}`;
+  }
+}
+
+/** One observation of work in progress. */
+export interface Progress {
+  readonly summary: string;
+  /** What is not finished, one line each. Empty on success. */
+  readonly pending: readonly string[];
+  /** True if waiting longer cannot help. */
+  readonly final?: boolean;
+}
+
+/**
+ * Calls `observe` until nothing is pending or the time is up, printing each new summary. Failed requests are repeated.
+ *
+ * @returns What is still pending.
+ */
+export async function waitFor(
+  io: CommandIo,
+  timeoutMs: number,
+  observe: () => Promise<Progress>,
+): Promise<readonly string[]> {
+  const clock = systemClock({ keepAlive: true });
+  const deadlineMs = clock.monotonicMs() + timeoutMs;
+  let printed = "";
+  for (;;) {
+    const { summary, pending, final } = await observe().catch((error: unknown): Progress => {
+      if (!(error instanceof CtlError)) throw error;
+      return { summary: error.message, pending: [error.message] };
+    });
+    if (summary !== printed) {
+      await io.out.write(`${summary}\n`);
+      await io.out.flush();
+      printed = summary;
+    }
+    if (pending.length === 0 || final === true || clock.monotonicMs() >= deadlineMs) return pending;
+    await sleep(clock, POLL_INTERVAL_MS);
+  }
+}
+
+/** The value of `--timeout SECS` in milliseconds. @throws CtlError if it is not a whole number. */
+export function timeoutMsOf(args: Arguments, defaultSeconds: number): number {
+  const text = args.get("timeout") ?? String(defaultSeconds);
+  if (!/^\d+$/.test(text)) throw usageError(`--timeout ${text} is not a number of seconds`);
+  return 1000 * Number(text);
+}
