@@ -4,9 +4,10 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { setTimeout } from "node:timers/promises";
 import { messageOf } from "@bulrush/base";
+import { kernelTests } from "@bulrush/netlink/testing";
 import { skipWithoutKube } from "../kube/binaries.ts";
 import { KubernetesStore, putObject } from "../lab/kubernetes-store.ts";
-import { labTests } from "../lab/lab-test.ts";
+import { prepareLab } from "../lab/enter.ts";
 import { mountTmpfs } from "../lab/posix.ts";
 import { Program } from "../lab/program.ts";
 import { ip, serveClientAddress, sourceSeenBy, TestNode, type TestPod } from "./test-node.ts";
@@ -15,7 +16,8 @@ const PLUGINS = "/usr/lib/cni";
 const RBAC = "rbac.authorization.k8s.io";
 
 // The tests are successive steps in the life of one cluster. The lab routes between two subnets but not to pod CIDRs.
-labTests(import.meta.filename, () => {
+// labTests would add a PID namespace, in which the CNI plugins cannot find themselves in /proc.
+kernelTests(import.meta.filename, () => {
   const skip = skipWithoutKube() || (!existsSync(PLUGINS) && "containernetworking-plugins is not installed");
   const options = { skip, timeout: 240_000 };
   const nodes: TestNode[] = [];
@@ -29,6 +31,7 @@ labTests(import.meta.filename, () => {
 
   before(async () => {
     if (skip) return;
+    prepareLab();
     // host-local keeps its allocations there.
     mountTmpfs("/var/lib");
     ip("link set lo up");
