@@ -152,8 +152,10 @@ kernelTests(import.meta.filename, () => {
       /mtu 1430/,
     );
     await assertReachable(await first.addPod("local"));
-    assert.equal(await sourceSeenBy("192.168.2.1", client.namespace), "192.168.1.11");
-    assert.equal(await sourceSeenBy("fd00:2::1", client.namespace), "fd00:1::11");
+    await eventually(async () => {
+      assert.equal(await sourceSeenBy("192.168.2.1", client.namespace), "192.168.1.11");
+      assert.equal(await sourceSeenBy("fd00:2::1", client.namespace), "fd00:1::11");
+    });
     assert.doesNotMatch(first.agent?.logTail(1000) ?? "", /"level":"(warn|error)"/);
   });
 
@@ -200,6 +202,19 @@ kernelTests(import.meta.filename, () => {
     remote.startAgent();
     await reports(remote, /Pod network/);
     await assertReachable(await remote.addPod("after-reboot"));
+  });
+
+  test("stops allocating from its old pod CIDRs when the Node is registered again", options, async () => {
+    const { admin } = store.server;
+    await admin.delete(remote.object);
+    await putObject(admin, { ...remote.object, status: { conditions: [{ type: "Ready", status: "True" }] } });
+    await reports(remote, /has no spec.podCIDRs/);
+    await assert.rejects(remote.addPod("stale-cidr"), { stdout: /"code":11/ });
+    await admin.patch(remote.object, { spec: { podCIDR: "10.244.9.0/24" } });
+    await reports(remote, /Pod network 10.244.9.0.24;/);
+    const pod = await remote.addPod("new-cidr");
+    assert.deepEqual(pod.addresses, ["10.244.9.2"]);
+    await assertReachable(pod);
   });
 
   test("cleanup removes the files, the annotations and the condition", options, async () => {

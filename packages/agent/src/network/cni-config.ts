@@ -30,21 +30,27 @@ export function writeNetworkConfig(confDir: string, networks: readonly PodNetwor
     cniVersion: "0.4.0",
     name: "bulrush",
     plugins: [
-      {
-        type: "ptp",
-        mtu,
-        // The default dataDir survives a reboot. Otherwise allocation would start over, and pods would get addresses that
-        // the datastore still attributes to other pods.
-        ipam: {
-          type: "host-local",
-          ranges: networks.map(({ cidr }) => [{ subnet: cidr }]),
-          routes: networks.map(({ family }) => ({ dst: family === 4 ? "0.0.0.0/0" : "::/0" })),
-        },
-      },
+      { type: "ptp", mtu, ipam: ipamConfig(networks) },
       { type: GATE_PLUGIN },
       { type: "portmap", capabilities: { portMappings: true } },
     ],
   });
+}
+
+/** Whether our configuration on disk allocates addresses from exactly these networks. */
+export async function isConfiguredFor(confDir: string, networks: readonly PodNetwork[]): Promise<boolean> {
+  const [ptp] = (await readOwnConfig(join(confDir, NETWORK_CONFIG)))?.plugins ?? [];
+  return isObject(ptp) && isDeepStrictEqual(ptp["ipam"], ipamConfig(networks));
+}
+
+function ipamConfig(networks: readonly PodNetwork[]): unknown {
+  // The default dataDir survives a reboot. Otherwise allocation would start over, and pods would get addresses that the
+  // datastore still attributes to other pods.
+  return {
+    type: "host-local",
+    ranges: networks.map(({ cidr }) => [{ subnet: cidr }]),
+    routes: networks.map(({ family }) => ({ dst: family === 4 ? "0.0.0.0/0" : "::/0" })),
+  };
 }
 
 /**
@@ -73,17 +79,22 @@ export async function removeOwnConfigs(confDir: string, keep?: string): Promise<
 async function activate(confDir: string, name: string, list: ConfigList): Promise<void> {
   const path = join(confDir, name);
   // Readable only by root, because another CNI's configuration may hold credentials.
-  if (!isCurrent(await readText(path), list)) await ensureFile(path, `${JSON.stringify(list, null, 2)}\n`, 0o600);
+  if (!isCurrent(await readOwnConfig(path), list)) await ensureFile(path, `${JSON.stringify(list, null, 2)}\n`, 0o600);
   await removeOwnConfigs(confDir, name);
 }
 
 /** Tolerates appended plugins: service meshes add theirs to the active file and restore it whenever it is removed. */
-function isCurrent(text: string | undefined, wanted: ConfigList): boolean {
+function isCurrent(found: ConfigList | undefined, wanted: ConfigList): boolean {
+  return isDeepStrictEqual({ ...found, plugins: found?.plugins.slice(0, wanted.plugins.length) }, wanted);
+}
+
+/** A damaged file counts as missing, so that it is rewritten. */
+async function readOwnConfig(path: string): Promise<ConfigList | undefined> {
+  const text = await readText(path);
   try {
-    const found = parseConfig(text ?? "", ".conflist");
-    return isDeepStrictEqual({ ...found, plugins: found.plugins.slice(0, wanted.plugins.length) }, wanted);
+    return parseConfig(text ?? "", ".conflist");
   } catch {
-    return false;
+    return undefined;
   }
 }
 

@@ -12,6 +12,7 @@ import type { FelixConfig } from "../config/felix-config.ts";
 import { datastoreOf } from "../source/datastore-writer.ts";
 import {
   firstForeignConfig,
+  isConfiguredFor,
   NETWORK_CONFIG,
   removeOwnConfigs,
   writeGatedCopy,
@@ -204,16 +205,15 @@ export class CniController implements AgentListener {
     }
     const node = this.#node;
     const networks = podNetworks(node?.status?.podCIDRs);
-    const kernel = (this.#kernel ??= openRouteConnection());
-    const vxlanMtu = networks.length > 0 ? tunnelMtu(kernel, networks) : undefined;
     // The configuration on disk may name pod CIDRs that now belong to another node.
-    if (vxlanMtu === undefined) await this.#closeGate();
+    if (!(await isConfiguredFor(CNIConfDir, networks))) await this.#closeGate();
     if (node === undefined) return notReady(`Node ${name} does not exist. Check that FelixHostname is the Node's name`);
     if (networks.length === 0)
       return notReady(
         `Node ${name} has no spec.podCIDRs. Run kube-controller-manager with --allocate-node-cidrs and --cluster-cidr`,
       );
 
+    const kernel = (this.#kernel ??= openRouteConnection());
     const addresses: NodeNetwork["addresses"][number][] = [];
     for (const { cidr, family, tunnelAddress } of networks) {
       if (!this.#blocks.has(cidr))
@@ -227,6 +227,7 @@ export class CniController implements AgentListener {
         );
       addresses.push({ family, nodeAddress, tunnelAddress });
     }
+    const vxlanMtu = tunnelMtu(kernel, networks);
     if (vxlanMtu === undefined) {
       await this.#publish(node, { addresses, available: false });
       return notReady("Waiting for the VXLAN tunnel");
