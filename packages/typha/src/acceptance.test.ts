@@ -185,7 +185,7 @@ test("100 clients that join at any time end with 1,000 keys, and each key's chan
     const last = messages.at(-1);
     return last?.type === "status" && last.status === "in-sync";
   };
-  for (let turns = 0; turns < 100_000 && !clients.every(isDone); turns++) await turn();
+  while (!clients.every(isDone)) await turn();
   for (const { messages } of clients) {
     const seen = new Map<string, unknown[]>();
     for (const message of messages)
