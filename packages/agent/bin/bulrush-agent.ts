@@ -1,14 +1,19 @@
 #!/usr/bin/env -S node --conditions=bulrush-source
 import "../src/thread-pool.ts";
 import { parseArgs } from "node:util";
+import { runCleanup } from "../src/cleanup/cleanup.ts";
 import { runDaemon } from "../src/daemon.ts";
 
-const HELP = `Usage: bulrush-agent [--config-file PATH]
+const HELP = `Usage: bulrush-agent [cleanup] [--config-file PATH]
 
 Enforces network policy on this host. Reads policy from a Typha (FELIX_TYPHAADDR), or from a datastore
 (DATASTORE_TYPE=file|kubernetes|etcdv3), and programs the kernel. Stopping it leaves the kernel as it is.
 
 Settings come from FELIX_<NAME> variables and from a file of "Name = value" lines.
+
+Commands:
+  cleanup  Remove the agent's rules, routes, devices, files and datastore records for this node.
+           Stop the agent first and use the same settings. Policy is no longer enforced afterward.
 
 Options:
   -c, --config-file PATH  The file. Default: /etc/calico/felix.cfg, which may be missing.
@@ -19,13 +24,23 @@ Exit codes:
   1    the dataplane ended, or the datastore is not ready any more
   2    the command line is wrong
   129  settings in the datastore have changed that only a start takes up: start again
+
+Exit codes of cleanup:
+  0    the node is clean
+  1    some items could not be removed
+  2    the command line or a setting is invalid
+  3    an agent is running on this node; nothing was changed
 `;
 
 let values: { readonly help?: boolean; readonly "config-file"?: string };
+let positionals: readonly string[];
 try {
-  ({ values } = parseArgs({
+  ({ values, positionals } = parseArgs({
+    allowPositionals: true,
     options: { help: { type: "boolean", short: "h" }, "config-file": { type: "string", short: "c" } },
   }));
+  if (positionals.length > 0 && positionals.join(" ") !== "cleanup")
+    throw new Error(`Unknown command "${positionals.join(" ")}"`);
 } catch (error) {
   console.error(`${(error as Error).message}\nTry bulrush-agent --help`);
   process.exit(2);
@@ -34,4 +49,7 @@ if (values.help === true) {
   console.log(HELP);
   process.exit(0);
 }
-process.exit(await runDaemon({ env: process.env, configFile: values["config-file"] }));
+const options = { env: process.env, configFile: values["config-file"] };
+// Cleanup does not call exit(), which could truncate its output on a pipe.
+if (positionals.length > 0) process.exitCode = await runCleanup(options, console);
+else process.exit(await runDaemon(options));

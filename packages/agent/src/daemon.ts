@@ -28,6 +28,7 @@ import {
 import { serveAdminSocket } from "./admin/admin-socket.ts";
 import { FlowRing } from "./admin/flow-ring.ts";
 import { type Agent, type AgentListener, createAgent } from "./agent.ts";
+import { markAgentRunning } from "./cleanup/running-agent.ts";
 import { DEFAULT_CONFIG_FILE, type FelixConfig, loadFelixConfig, type LocalSources } from "./config/felix-config.ts";
 import { collectAfterStart } from "./heap/collect-after-start.ts";
 import { CniController } from "./network/cni-controller.ts";
@@ -67,6 +68,7 @@ export async function runDaemon(options: DaemonOptions): Promise<number> {
   const early = switchableLogger(createLogger({ program: PROGRAM, outputs: [{ to: "stdout", level: "info" }] }));
   // Left alone, the runtime would open its debugger's port, to every process of the host.
   process.on("SIGUSR1", () => early.warn("SIGUSR1: there is no heap profile to write"));
+  markAgentRunning(early);
   const shutdown = createShutdown({ logger: early, clock, timeoutMs: STOP_TIMEOUT_MS });
   const health = new HealthAggregator(clock);
   const startup = health.register("FelixStartup");
@@ -225,12 +227,13 @@ function kernelHasRules(logger: Logger): boolean {
   }
 }
 
-interface ReadSettings extends TriedSettings {
+export interface ReadSettings extends TriedSettings {
   readonly local: LocalSources;
   readonly loaded: LoadedConfig<FelixConfig>;
 }
 
-function readSettings(options: DaemonOptions): ReadSettings {
+/** Reads the settings from the environment and the configuration file. Invalid ones are listed in `problems`. */
+export function readSettings(options: DaemonOptions): ReadSettings {
   const fileName = options.configFile ?? DEFAULT_CONFIG_FILE;
   const file = readSettingsFile(fileName);
   const local: LocalSources = { env: options.env, fileText: file.text, fileName };

@@ -1,7 +1,9 @@
+export { type CleanupReporter, cleanKernel } from "./cleanup/clean-kernel.ts";
 export type { DataplaneConfig, FailsafePort, LogRateLimit, MarkBits } from "./config/dataplane-config.ts";
 export { type ParsedConfig, parseDataplaneConfig, type SettingProblem } from "./config/parse-config.ts";
 export { busiest, readRuleCounters, type RuleCounter } from "./counters/rule-counters.ts";
 export type { DriftItem, DriftRepair, DriftReport } from "./drift/drift-report.ts";
+export { statusDirectory } from "./endpoint/status-files.ts";
 export { DATAPLANE_ERROR_CODES, DataplaneError, type DataplaneErrorCode } from "./errors.ts";
 export type { FlowBatch, FlowRecord } from "./flow-log/flow-record.ts";
 export type { EndpointReport, HostReport, StagedChange, StagedConnections, TierReport } from "./host-report.ts";

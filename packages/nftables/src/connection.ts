@@ -1,3 +1,4 @@
+import type { TableRef } from "./operation.ts";
 import type { CountedRule, FlowtableReadback, TableReadback } from "./readback.ts";
 import type { TableFamily } from "./state.ts";
 import type { Transaction } from "./transaction.ts";
@@ -27,6 +28,8 @@ export interface NftConnection {
   rules(family: TableFamily, name: string): CountedRule[];
   /** The flow tables of a table, with their devices of the moment; none where there is no table. Throws `NFT_READ_FAILED`. */
   flowtables(family: TableFamily, name: string): FlowtableReadback[];
+  /** Lists the tables of every supported family. Throws a NetlinkError if the listing fails. */
+  tables(): TableRef[];
   /** Frees the sockets. No call may follow it. */
   close(): void;
 }

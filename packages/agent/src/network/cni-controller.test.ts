@@ -18,7 +18,7 @@ import { HealthAggregator, silentLogger } from "@bulrush/service";
 import { type FelixConfig, loadFelixConfig } from "../config/felix-config.ts";
 import { writeGatedCopy } from "./cni-config.ts";
 import { CniController } from "./cni-controller.ts";
-import { removeNetworking } from "./remove-networking.ts";
+import { removeCniFiles } from "./remove-cni-files.ts";
 import { installStandardPlugins } from "./standard-plugins.ts";
 
 const GATE = { type: "bulrush-gate" };
@@ -136,9 +136,9 @@ describe("CNI files", { timeout: 120_000 }, () => {
   test("cleanup removes the gate and is idempotent", async () => {
     await startOpen();
     await controller?.stop();
-    await removeNetworking({ config, env: {}, clock });
+    await removeCniFiles(config);
     assert.deepEqual([list("conf"), list("bin"), existsSync(config.CNIGateFile)], [["10-flannel.conflist"], [], false]);
-    assert.deepEqual(await removeNetworking({ config, env: {}, clock }), []);
+    assert.deepEqual(await removeCniFiles(config), []);
   });
 
   async function install(version: string): Promise<void> {
@@ -156,13 +156,13 @@ describe("CNI files", { timeout: 120_000 }, () => {
       ["ptp", "portmap"].map((name) => readFileSync(join(dir, "bin", name), "utf8")),
       ["v2", "theirs"],
     );
-    await removeNetworking({ config, env: {}, clock });
+    await removeCniFiles(config);
     assert.deepEqual(list("bin"), ["loopback", "portmap"]);
   });
 
   test("cleanup leaves the standard plugins to another CNI", async () => {
     await install("v1");
-    await removeNetworking({ config, env: {}, clock });
+    await removeCniFiles(config);
     assert.deepEqual(list("bin"), ["host-local", "loopback", "portmap", "ptp"]);
   });
 });

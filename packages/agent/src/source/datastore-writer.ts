@@ -2,6 +2,7 @@ import type { Clock } from "@bulrush/base";
 import {
   type DatastoreConfig,
   datastoreConfigFromEnvironment,
+  DatastoreError,
   type DatastoreWriter,
   openDatastoreWriter,
   withEtcdSettings,
@@ -26,7 +27,11 @@ export async function withDatastoreWriter<T>(
   work: (writer: DatastoreWriter, signal: AbortSignal) => Promise<T>,
 ): Promise<T> {
   const limit = new AbortController();
-  const cancel = clock.after(limitMs, () => limit.abort(new Error(`Not done within ${limitMs / 1000} s`)));
+  const cancel = clock.after(limitMs, () =>
+    limit.abort(
+      new DatastoreError(`Datastore operation timed out after ${limitMs / 1000} s`, { code: "DATASTORE_TIMEOUT" }),
+    ),
+  );
   try {
     const writer = await openDatastoreWriter(config, { clock });
     try {

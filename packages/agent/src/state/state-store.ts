@@ -391,6 +391,12 @@ export class StateStore {
   }
 }
 
+/** The paths that a store may have written in `directory`; some may not exist. Throws if it cannot be listed. */
+export async function listStateFiles(directory: string): Promise<string[]> {
+  const journals = (await journalsIn(directory)).map(journalName);
+  return [BASE_FILE, TEMPORARY_FILE, ...journals].map((name) => join(directory, name));
+}
+
 function bytesOf(records: readonly Buffer[]): number {
   return records.reduce((sum, { length }) => sum + length, 0);
 }

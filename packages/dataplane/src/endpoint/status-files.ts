@@ -3,8 +3,10 @@ import type { WorkloadEndpointID } from "@bulrush/proto";
 import type { HostFiles } from "../file/host-files.ts";
 import type { LocalWorkload } from "../manager/workload-endpoints.ts";
 
-/** Below the prefix that is configured. */
-const DIRECTORY = "endpoint-status";
+/** The directory of the endpoint status files for a value of EndpointStatusPathPrefix. */
+export function statusDirectory(prefix: string): string {
+  return `${prefix.replace(/\/+$/, "")}/endpoint-status`;
+}
 
 /** The directory is looked at this often; a failure is tried again after 50 ms, doubling, 5 s at most. */
 const CHECK_MS = 10_000;
@@ -35,7 +37,7 @@ export class StatusFiles {
 
   /** `prefix`: the directory above that of the files. */
   constructor(prefix: string) {
-    this.#directory = `${prefix.replace(/\/+$/, "")}/${DIRECTORY}`;
+    this.#directory = statusDirectory(prefix);
   }
 
   /**

@@ -36,13 +36,17 @@ export function isWorkloadInterface(name: string, prefixes: readonly string[]): 
   return prefixes.some((prefix) => name.startsWith(prefix));
 }
 
+/** True if the route's protocol alone identifies it as written by the dataplane. */
+export function hasOwnProtocol({ protocol }: Route, { deviceRouteProtocol }: RouteOwnership): boolean {
+  return protocol === OWN_PROTOCOL || (protocol === deviceRouteProtocol && !SHARED_PROTOCOLS.has(deviceRouteProtocol));
+}
+
 /**
  * True when a route that nobody wants is ours to remove. Link-local and multicast networks belong to the kernel.
  */
 export function isOwnRoute(route: Route, interfaces: Interfaces, ownership: RouteOwnership): boolean {
-  if (route.protocol === OWN_PROTOCOL) return true;
   const { deviceRouteProtocol } = ownership;
-  if (route.protocol === deviceRouteProtocol && !SHARED_PROTOCOLS.has(deviceRouteProtocol)) return true;
+  if (hasOwnProtocol(route, ownership)) return true;
   if (route.destination === "fe80::/64" || route.destination === "ff00::/8") return false;
   if (route.device === undefined) return false;
   const name = interfaces.byIndex(route.device)?.name;

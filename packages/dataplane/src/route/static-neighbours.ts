@@ -4,7 +4,7 @@ import type { RouteAccess } from "../kernel/kernel.ts";
 import type { Interfaces } from "../manager/interfaces.ts";
 
 /** NUD_PERMANENT (linux/neighbour.h). */
-const PERMANENT = 0x80;
+export const PERMANENT = 0x80;
 
 interface Entry {
   readonly interfaceName: string;

@@ -26,6 +26,8 @@ export interface TunnelAddressOptions {
   readonly now: () => number;
   /** FELIX_WIREGUARDHOSTENCRYPTIONENABLED: WireGuard then has no address. Default false. */
   readonly wireguardHostEncryption?: boolean;
+  /** Releases every tunnel address of the node, regardless of the pools. Default false. */
+  readonly releaseAll?: boolean;
   /** Only says what would be done. Default false. */
   readonly dryRun?: boolean;
 }
@@ -62,7 +64,7 @@ export async function reconcileTunnelAddresses(
   const assigned: string[] = [];
   try {
     for (const kind of TUNNEL_KINDS) {
-      const eligible = eligiblePools(kind, node, pools, options);
+      const eligible = options.releaseAll === true ? [] : eligiblePools(kind, node, pools, options);
       const device = await readDevice(context, { kind, node, eligible, known });
       const run = { context, node: name, device, settings, assigned };
       const after = dryRun ? expectedAfter(device) : await carryOut(run);

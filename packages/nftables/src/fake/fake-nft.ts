@@ -7,7 +7,7 @@ import { decodeKey, keyShape } from "../element/key-shape.ts";
 import { setKeyShape } from "../element/set-elements.ts";
 import { NFT_ERROR_CODES, NftError, type NftFailure } from "../errors.ts";
 import { encodeTransaction } from "../kernel/encode-transaction.ts";
-import { describeOperation } from "../operation.ts";
+import { describeOperation, type TableRef } from "../operation.ts";
 import type {
   ChainReadback,
   CountedRule,
@@ -76,6 +76,10 @@ export class FakeNft implements NftConnection {
       });
     this.#commit(transaction);
     this.transactions.push(transaction);
+  }
+
+  tables(): TableRef[] {
+    return [...this.#tables.values()].map(({ ref: { family, name } }) => ({ family, name }));
   }
 
   readTable(family: TableFamily, name: string): TableReadback | undefined {

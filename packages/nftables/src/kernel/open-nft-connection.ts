@@ -19,7 +19,7 @@ import type { TableFamily } from "../state.ts";
 import type { Transaction } from "../transaction.ts";
 import { NFT_MSG, NFTA_GEN_ID } from "../wire/message-type.ts";
 import { encodeTransaction } from "./encode-transaction.ts";
-import { listCountedRules, listFlowtables, readTableOnce } from "./read-table.ts";
+import { listCountedRules, listFlowtables, listTables, readTableOnce } from "./read-table.ts";
 
 /** Both have defaults that fit a host. */
 export interface NftConnectionOptions {
@@ -132,7 +132,15 @@ export function openNftConnection(options: NftConnectionOptions = {}): NftConnec
     }
   }
 
-  return { generation, run, readTable, rules, flowtables, close: () => socket.close() };
+  return {
+    generation,
+    run,
+    readTable,
+    rules,
+    flowtables,
+    tables: () => listTables(socket),
+    close: () => socket.close(),
+  };
 }
 
 function refused(

@@ -9,7 +9,7 @@ import { type KernelElement, readElements, readIPv4Elements, writeElementsHead }
 import { readFlowtable, writeFlowtableRef } from "../object/flowtable-codec.ts";
 import { type DecodedRule, readRule, writeRulePlace } from "../object/rule-codec.ts";
 import { type DecodedSet, DYNAMIC_FLAGS, readSet, SET_FLAG, writeSetRef } from "../object/set-codec.ts";
-import { readIsAsleep, writeTable } from "../object/table-codec.ts";
+import { readIsAsleep, readTableName, writeTable } from "../object/table-codec.ts";
 import type { TableRef } from "../operation.ts";
 import type {
   ChainReadback,
@@ -22,7 +22,7 @@ import type {
 } from "../readback.ts";
 import type { KeyField } from "../state.ts";
 import { DATATYPE } from "../wire/datatype.ts";
-import { FAMILY_NUMBER, NFT_MSG } from "../wire/message-type.ts";
+import { FAMILY_NAME, FAMILY_NUMBER, NFT_MSG } from "../wire/message-type.ts";
 
 /** Flags of sets that we make, and NFT_SET_CONCAT, which nft adds. A set with any other is not one of ours. */
 const OWN_FLAGS = SET_FLAG.interval | SET_FLAG.map | 0x80;
@@ -73,6 +73,13 @@ export function readTableOnce(socket: NetlinkSocket, table: TableRef, generation
     maps: new Map(named.filter(isMap).map((set) => [set.name, mapReadback(set, elements)])),
     flowtables: new Map(listFlowtables(socket, table).map((flowtable) => [flowtable.name, flowtable])),
   };
+}
+
+/** Lists the tables of every supported family. */
+export function listTables(socket: NetlinkSocket): TableRef[] {
+  return [...FAMILY_NAME].flatMap(([number, family]) =>
+    list(socket, "List tables", NFT_MSG.GETTABLE, number, () => {}, readTableName).map((name) => ({ family, name })),
+  );
 }
 
 /** The flow tables of a table; none when there is no table. A kernel without flow tables lists none. */

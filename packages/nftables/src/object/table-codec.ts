@@ -10,6 +10,12 @@ export function writeTable(writer: MessageWriter, name: string, asleep?: boolean
   if (asleep !== undefined) writer.attrU32be(NFTA_TABLE.FLAGS, asleep ? NFT_TABLE_F_DORMANT : 0);
 }
 
+export function readTableName(message: MessageReader): string | undefined {
+  const attributes = message.attributes(NFGEN_BYTES);
+  while (attributes.next()) if (attributes.type === NFTA_TABLE.NAME) return attributes.string();
+  return undefined;
+}
+
 /** Whether no packet comes to the table's base chains. */
 export function readIsAsleep(message: MessageReader): boolean {
   const attributes = message.attributes(NFGEN_BYTES);

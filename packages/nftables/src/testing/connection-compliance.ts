@@ -81,6 +81,13 @@ export function connectionCompliance(open: () => NftConnection, hasFlowtables = 
       nft.close();
     });
   }
+  void test("tables() lists the tables of each family", () => {
+    const nft = open();
+    const tables = [T, { family: "ip6", name: "other" }] as const;
+    nft.run(build((tx) => tx.addTable(tables[0]).addTable(tables[1])));
+    assert.deepEqual(new Set(nft.tables()), new Set(tables));
+    nft.close();
+  });
   readbackCompliance(open);
   flowtableCompliance(open, skip);
   if (!hasFlowtables)

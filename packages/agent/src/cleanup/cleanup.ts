@@ -1,0 +1,177 @@
+import { existsSync } from "node:fs";
+import { rm } from "node:fs/promises";
+import { type Clock, hasCode, messageOf, systemClock } from "@bulrush/base";
+import { type CleanupReporter, cleanKernel, parseDataplaneConfig, statusDirectory } from "@bulrush/dataplane";
+import {
+  datastoreCodeOf,
+  type DatastoreErrorCode,
+  openStatusStore,
+  publishWireguardKey,
+  reconcileTunnelAddresses,
+  withdrawNodeNetwork,
+} from "@bulrush/datastore";
+import { type LoadedConfig, silentLogger } from "@bulrush/service";
+import { dataplaneTexts, type FelixConfig } from "../config/felix-config.ts";
+import { startConfig } from "../config/start-config.ts";
+import { type DaemonOptions, type ReadSettings, readSettings } from "../daemon.ts";
+import { removeCniFiles } from "../network/remove-cni-files.ts";
+import { StartCollector } from "../pipeline/start-collector.ts";
+import { datastoreOf, withDatastoreWriter } from "../source/datastore-writer.ts";
+import { listStateFiles, StateStore } from "../state/state-store.ts";
+import { StatusKeys } from "../status/status-keys.ts";
+import { findRunningAgent } from "./running-agent.ts";
+
+const EXIT = { clean: 0, failed: 1, badSettings: 2, agentRunning: 3 } as const;
+const DATASTORE_TIMEOUT_MS = 30_000;
+
+/** A node must be cleanable after it has left the cluster, so these errors are warnings. */
+const DATASTORE_UNAVAILABLE: ReadonlySet<DatastoreErrorCode> = new Set([
+  "DATASTORE_BAD_CONFIG",
+  "DATASTORE_CONNECTION_REFUSED",
+  "DATASTORE_NOT_FOUND",
+  "DATASTORE_TIMEOUT",
+]);
+
+interface Context {
+  readonly config: FelixConfig;
+  readonly env: DaemonOptions["env"];
+  readonly clock: Clock;
+}
+
+/**
+ * Runs `bulrush-agent cleanup`: removes the agent's kernel objects, files and datastore records for this node.
+ *
+ * @returns The exit code: 0 if the node is clean, 1 if an item could not be removed, 2 for invalid settings, 3 if an agent
+ *   is running. Nothing is changed in the last two cases.
+ */
+export async function runCleanup(options: DaemonOptions, output: Pick<Console, "log" | "error">): Promise<number> {
+  const settings = readSettings(options);
+  if (settings.problems.length > 0) {
+    output.error(`Cannot clean up with invalid settings: ${settings.problems.join("; ")}`);
+    return EXIT.badSettings;
+  }
+  const running = await findRunningAgent(settings.loaded.values.HealthPort);
+  if (running !== undefined) {
+    output.error(`Cannot clean up: ${running} is running on this node. Stop it, then run cleanup again.`);
+    return EXIT.agentRunning;
+  }
+
+  const clock = systemClock({ keepAlive: true });
+  const loaded = await withSavedSettings(settings, clock);
+  const config = loaded.values;
+  const context = { config, env: options.env, clock };
+  const failures: string[] = [];
+  const reporter: CleanupReporter = {
+    removed: (item) => output.log(`Removed ${item}`),
+    failed(item, error) {
+      failures.push(item);
+      output.error(`Failed to remove ${item}: ${messageOf(error)}`);
+    },
+  };
+  const step = async (name: string, remove: (context: Context) => Promise<readonly string[]>): Promise<void> => {
+    try {
+      for (const item of await remove(context)) reporter.removed(item);
+    } catch (error) {
+      if (DATASTORE_UNAVAILABLE.has(datastoreCodeOf(error)))
+        output.error(`Warning: skipped ${name}: ${messageOf(error)}`);
+      else reporter.failed(name, error);
+    }
+  };
+
+  // CNI files go first, so that no pod is attached to a network that is being removed.
+  await step("CNI files", () => removeCniFiles(config));
+  cleanKernel(parseDataplaneConfig(dataplaneTexts(loaded)).config, reporter);
+  for (const path of [config.MTUFile, config.AdminSocketPath]) await step(path, () => removePaths([path]));
+  if (config.EndpointStatusPathPrefix !== "")
+    await step("endpoint status files", () =>
+      removePaths([statusDirectory(config.EndpointStatusPathPrefix)], { recursive: true }),
+    );
+  await step("Node annotations", withdrawNetwork);
+  await step("tunnel addresses in the datastore", releaseTunnelAddresses);
+  await step("WireGuard keys in the datastore", withdrawWireguardKeys);
+  await step("status reports in the datastore", deleteStatusReports);
+  // After a failure the saved state is kept, so that the next attempt uses the same settings.
+  if (failures.length === 0 && existsSync(config.StateDir))
+    await step(`saved state in ${config.StateDir}`, async () => removePaths(await listStateFiles(config.StateDir)));
+
+  if (failures.length > 0) {
+    output.error(`Cleanup of node ${config.FelixHostname} is incomplete. Not removed: ${failures.join(", ")}`);
+    return EXIT.failed;
+  }
+  output.log(`Node ${config.FelixHostname} is clean`);
+  return EXIT.clean;
+}
+
+/** Applies the FelixConfiguration in the saved state, if any: it can change device names and the route protocol. */
+async function withSavedSettings({ loaded, local }: ReadSettings, clock: Clock): Promise<LoadedConfig<FelixConfig>> {
+  const { StateDir: directory, FelixHostname: hostname } = loaded.values;
+  if (directory === "") return loaded;
+  const saved = new StartCollector();
+  const store = new StateStore({ directory, hostname, clock, logger: silentLogger });
+  if ((await store.read((updates) => saved.add(updates))) === undefined) return loaded;
+  return startConfig(saved.values(), hostname, local)?.loaded ?? loaded;
+}
+
+/** Returns the paths that existed. */
+async function removePaths(paths: readonly string[], options = { recursive: false }): Promise<string[]> {
+  const removed: string[] = [];
+  for (const path of paths)
+    try {
+      await rm(path, options);
+      removed.push(path);
+    } catch (error) {
+      if (!hasCode(error, "ENOENT")) throw error;
+    }
+  return removed;
+}
+
+async function withdrawNetwork({ config, env, clock }: Context): Promise<string[]> {
+  if (!config.NetworkingEnabled) return [];
+  const node = config.FelixHostname;
+  const changed = await withdrawNodeNetwork({ datastore: datastoreOf(config, env), node, clock });
+  return changed ? [`network annotations and condition of Node ${node}`] : [];
+}
+
+async function releaseTunnelAddresses({ config, env, clock }: Context): Promise<string[]> {
+  // Otherwise the addresses belong to another allocator.
+  if (config.TunnelAddresses !== "Enabled") return [];
+  const datastore = datastoreOf(config, env);
+  if (datastore.usePodCIDR === true) return [];
+  const node = config.FelixHostname;
+  const results = await withDatastoreWriter(datastore, { clock, limitMs: DATASTORE_TIMEOUT_MS }, (writer, signal) =>
+    reconcileTunnelAddresses(writer, { node, signal, now: () => clock.nowMs(), releaseAll: true }),
+  );
+  return results.flatMap(({ kind, before }) =>
+    before === "" ? [] : `${kind} tunnel address ${before} of Node ${node}`,
+  );
+}
+
+async function withdrawWireguardKeys({ config, env, clock }: Context): Promise<string[]> {
+  if (!config.WireguardEnabled && !config.WireguardEnabledV6) return [];
+  const node = config.FelixHostname;
+  return withDatastoreWriter(
+    datastoreOf(config, env),
+    { clock, limitMs: DATASTORE_TIMEOUT_MS },
+    async (writer, signal) => {
+      const removed: string[] = [];
+      for (const family of [4, 6] as const)
+        if (await publishWireguardKey(writer, { node, family, publicKey: "", signal }))
+          removed.push(`IPv${family} WireGuard key of Node ${node}`);
+      return removed;
+    },
+  );
+}
+
+/** Only etcd stores status reports. */
+async function deleteStatusReports({ config, env, clock }: Context): Promise<string[]> {
+  const store = await openStatusStore(datastoreOf(config, env), { clock });
+  if (store === undefined) return [];
+  try {
+    const signal = AbortSignal.timeout(DATASTORE_TIMEOUT_MS);
+    const reports = await store.list(new StatusKeys(config.FelixHostname, config.OpenstackRegion).host, signal);
+    for (const key of reports.keys()) await store.delete(key, signal);
+    return [...reports.keys()].map((key) => `status report ${key}`);
+  } finally {
+    await store.close();
+  }
+}

@@ -1,0 +1,23 @@
+import { join } from "node:path";
+import type { FelixConfig } from "../config/felix-config.ts";
+import { firstForeignConfig, removeOwnConfigs } from "./cni-config.ts";
+import { removeFiles } from "./files.ts";
+import { GATE_PLUGIN } from "./gate.ts";
+import { removeStandardPlugins } from "./standard-plugins.ts";
+
+/**
+ * Removes the CNI files of pod networking and the gate. Idempotent. The agent must be stopped, or it restores them.
+ *
+ * @returns A description of each removed item.
+ * @throws If a file cannot be removed.
+ */
+export async function removeCniFiles({ CNIBinDir, CNIConfDir, CNIGateFile }: FelixConfig): Promise<string[]> {
+  if (CNIConfDir === "") return [];
+  return [
+    // Configurations go first, so that the runtime never loads one that names a missing plugin.
+    ...(await removeOwnConfigs(CNIConfDir)),
+    ...(await removeFiles([join(CNIBinDir, GATE_PLUGIN), CNIGateFile])),
+    // Another CNI may rely on the standard plugins without naming them, as flannel does.
+    ...(await removeStandardPlugins(CNIBinDir, (await firstForeignConfig(CNIConfDir)) !== undefined)),
+  ];
+}

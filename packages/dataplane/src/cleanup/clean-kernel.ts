@@ -1,0 +1,152 @@
+import {
+  type Link,
+  openRouteConnection,
+  type Route,
+  type RouteConnection,
+  type RouteOperation,
+} from "@bulrush/netlink";
+import { openNftConnection, Transaction } from "@bulrush/nftables";
+import type { DataplaneConfig } from "../config/dataplane-config.ts";
+import { isOwnTable } from "../desired/tables.ts";
+import { planBandwidth, QUEUE_DEVICE_PREFIX, queueDeviceOf } from "../qos/bandwidth-plan.ts";
+import { OWN_PROTOCOL } from "../route/own-protocol.ts";
+import { hasOwnProtocol, isWorkloadInterface } from "../route/route-ownership.ts";
+import { PERMANENT } from "../route/static-neighbours.ts";
+import { IPIP_DEVICE } from "../tunnel/ipip-device.ts";
+import { VXLAN_DEVICE } from "../tunnel/vxlan-device.ts";
+
+/** Receives the outcome for each item, described as in "device vxlan.calico". */
+export interface CleanupReporter {
+  removed(item: string): void;
+  failed(item: string, error: unknown): void;
+}
+
+/** A description of a kernel object and the writes that remove it. */
+type Removal = readonly [item: string, ...operations: RouteOperation[]];
+type FindRemovals = (kernel: RouteConnection, config: DataplaneConfig) => Iterable<Removal>;
+
+/** In order: each step lists the kernel after the previous one has finished. */
+const STEPS: Readonly<Record<string, FindRemovals>> = {
+  "routing rules": routingRules,
+  routes,
+  "bandwidth limits": bandwidthLimits,
+  devices,
+  "BGP peering addresses": peeringAddresses,
+  "IP-in-IP addresses": ipipAddresses,
+};
+
+/**
+ * Removes the dataplane's objects from the current network namespace. Idempotent. Never throws: a failure is reported and
+ * the remaining objects are still removed.
+ *
+ * Routes and neighbor entries of local pods are kept. The dataplane takes them over from the CNI plugin, so the pods would
+ * be unreachable without them; the kernel deletes them with the pod's interface. Sysctls are kept for the same reason.
+ */
+export function cleanKernel(config: DataplaneConfig, reporter: CleanupReporter): void {
+  const remove = (item: string, write: () => void): void => {
+    try {
+      write();
+      reporter.removed(item);
+    } catch (error) {
+      reporter.failed(item, error);
+    }
+  };
+  const step = <T extends { close(): void }>(name: string, open: () => T, run: (connection: T) => void): void => {
+    let connection: T | undefined;
+    try {
+      connection = open();
+      run(connection);
+    } catch (error) {
+      reporter.failed(name, error);
+    } finally {
+      connection?.close();
+    }
+  };
+
+  for (const [name, find] of Object.entries(STEPS))
+    step(name, openRouteConnection, (kernel) => {
+      for (const [item, ...operations] of find(kernel, config))
+        remove(item, () => {
+          const [failure] = kernel.apply(operations);
+          if (failure !== undefined) throw failure.error;
+        });
+    });
+  // Tables go last because they filter the tunnel ports, and in one transaction because they depend on each other's marks.
+  step("nftables tables", openNftConnection, (nft) => {
+    const tables = nft.tables().filter(({ name }) => isOwnTable(name));
+    const transaction = new Transaction();
+    for (const table of tables) transaction.deleteTable(table);
+    nft.run(transaction);
+    for (const { family, name } of tables) reporter.removed(`nftables table ${family} ${name}`);
+  });
+}
+
+function* routingRules(kernel: RouteConnection): Iterable<Removal> {
+  for (const family of [4, 6] as const)
+    for (const rule of kernel.rules(family))
+      if (rule.protocol === OWN_PROTOCOL)
+        yield [`IPv${family} routing rule ${rule.priority} (table ${rule.table})`, { kind: "delete-rule", rule }];
+}
+
+function* routes(kernel: RouteConnection, config: DataplaneConfig): Iterable<Removal> {
+  const links = new Map(kernel.links().map((link) => [link.index, link]));
+  const leadsToLocalPod = ({ device = 0, via }: Route): boolean => {
+    const link = links.get(device);
+    // Any veth counts, because an InterfacePrefix that was set in the datastore may be unknown here.
+    return via === undefined && link !== undefined && (link.kind === "veth" || isWorkload(link, config));
+  };
+  for (const route of kernel.routes({ table: "all" }))
+    if (hasOwnProtocol(route, config) && !leadsToLocalPod(route))
+      yield [`${route.type ?? "unicast"} route ${route.destination}`, { kind: "delete-route", route }];
+}
+
+function* bandwidthLimits(kernel: RouteConnection, config: DataplaneConfig): Iterable<Removal> {
+  const links = new Map(kernel.links().map((link) => [link.name, link]));
+  const qdiscs = kernel.qdiscs();
+  for (const link of links.values()) {
+    const queueDevice = links.get(queueDeviceOf(link.name));
+    if (queueDevice === undefined && !isWorkload(link, config)) continue;
+    const state = { link, queueDevice, qdiscs, filters: kernel.ingressFilters(link.index) };
+    const operations = planBandwidth({ ingress: undefined, egress: undefined }, state);
+    if (operations.length > 0) yield [`bandwidth limits of ${link.name}`, ...operations];
+  }
+}
+
+/** The kernel deletes a device's addresses, neighbors and forwarding entries with it. */
+function* devices(kernel: RouteConnection, config: DataplaneConfig): Iterable<Removal> {
+  for (const { index, kind, name } of kernel.links())
+    if (
+      (kind === "vxlan" && Object.values<string>(VXLAN_DEVICE).includes(name)) ||
+      (kind === "wireguard" && Object.values(config.wireguardDevice).includes(name)) ||
+      (kind === "ifb" && name.startsWith(QUEUE_DEVICE_PREFIX))
+    )
+      yield [`device ${name}`, { kind: "delete-link", link: index }];
+}
+
+function* peeringAddresses(kernel: RouteConnection): Iterable<Removal> {
+  for (const address of kernel.addresses()) {
+    if (address.protocol !== OWN_PROTOCOL) continue;
+    // Deleting an interface's last IPv4 address flushes its routes and neighbors, which the pod still needs.
+    const filter = { device: address.device, family: 4 } as const;
+    const directFirst = kernel.routes(filter).sort((a, b) => Number(a.via !== undefined) - Number(b.via !== undefined));
+    const permanent = kernel.neighbours(filter).filter(({ state }) => state === PERMANENT);
+    yield [
+      `address ${address.address} of ${kernel.link(address.device)?.name}`,
+      { kind: "delete-address", address },
+      ...directFirst.map((route) => ({ kind: "replace-route", route }) as const),
+      ...permanent.map((neighbour) => ({ kind: "replace-neighbour", neighbour }) as const),
+    ];
+  }
+}
+
+/** The kernel's IP-in-IP device cannot be deleted. Its address stays while another program, such as BIRD, routes over it. */
+function* ipipAddresses(kernel: RouteConnection, config: DataplaneConfig): Iterable<Removal> {
+  const device = kernel.link(IPIP_DEVICE)?.index;
+  if (device === undefined || config.routeSyncDisabled || kernel.routes({ device, family: 4 }).length > 0) return;
+  for (const address of kernel.addresses({ device, family: 4 }))
+    yield [`address ${address.address} of ${IPIP_DEVICE}`, { kind: "delete-address", address }];
+}
+
+function isWorkload({ name }: Link, config: DataplaneConfig): boolean {
+  return isWorkloadInterface(name, config.interfacePrefixes);
+}
