@@ -292,7 +292,7 @@ export function createAgent(options: AgentOptions): Agent {
   };
 
   const withHostname = (texts: ReadonlyMap<string, string>): ReadonlyMap<string, string> =>
-    new Map([...texts, ["FelixHostname", config.FelixHostname]]);
+    new Map([...texts, ["FelixHostname", config.FelixHostname], ["DatastoreType", config.DatastoreType]]);
 
   /** Tries until it starts; undefined when the agent is stopped before. */
   const dataplaneWith = (texts: ReadonlyMap<string, string>): Promise<LiveDataplane | undefined> =>

@@ -35,7 +35,7 @@ export {
   openNeighbourResponder,
 } from "./packet/open-neighbour-responder.ts";
 export type { InterfaceAddress, RouteScope } from "./route/address.ts";
-export type { Link, LinkChange, PlainLink, VethPair } from "./route/link.ts";
+export type { Link, LinkChange, PlainLink, VethPair, VethPeer } from "./route/link.ts";
 export type { Neighbour } from "./route/neighbour.ts";
 export { openRouteConnection } from "./route/open-route-connection.ts";
 export { openRouteMonitor } from "./route/open-route-monitor.ts";

@@ -28,7 +28,7 @@ export interface FlowtableState {
 }
 
 /** Families that we make tables of. `inet` sees packets of IPv4 and IPv6. */
-export type TableFamily = "ip" | "ip6" | "inet" | "arp";
+export type TableFamily = "ip" | "ip6" | "inet" | "arp" | "bridge";
 
 /** A chain, desired. Packets meet the rules in order. */
 export interface ChainState {

@@ -5,6 +5,9 @@
 
 /** A field of the packet header. `th` is the transport header, whatever the protocol. */
 export type PayloadField =
+  | "ether saddr"
+  /** "ip", "ip6" or "arp". In a `bridge` table, it must be matched before any IP field of the same rule. */
+  | "ether type"
   | "ip saddr"
   | "ip daddr"
   | "ip6 saddr"
@@ -15,6 +18,8 @@ export type PayloadField =
   | "icmpv6 type"
   /** Two bytes, type then code: nft has no single word for it (printed as @th,0,16). */
   | "icmp type-code"
+  /** Target address of a neighbor solicitation or advertisement (RFC 4861). Printed as @th,64,128 for nft 1.0.6. */
+  | "icmpv6 taddr"
   | "ip dscp"
   | "ip6 dscp"
   | "arp operation"

@@ -57,6 +57,8 @@ export interface DataplaneConfig {
   readonly vxlanPort: number;
   /** This host's own name; "" when nobody has said it. Without it, no tunnel and no route to other hosts. */
   readonly hostname: string;
+  /** The datastore is the Kubernetes API, so a pod's address is published only after its interface exists. */
+  readonly kubernetesDatastore: boolean;
   /** VXLAN network identifier; one for the cluster. */
   readonly vxlanVni: number;
   /** By family; 0: from the host's interfaces. */

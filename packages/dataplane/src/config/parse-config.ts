@@ -94,6 +94,7 @@ export function parseDataplaneConfig(settings: ReadonlyMap<string, string>): Par
     allowVxlanFromWorkloads: flag("AllowVXLANPacketsFromWorkloads", false),
     allowIpipFromWorkloads: flag("AllowIPIPPacketsFromWorkloads", false),
     vxlanPort: port("VXLANPort", 4789),
+    kubernetesDatastore: read("DatastoreType", false, (text) => ({ value: text === "kubernetes" })),
     hostname: read("FelixHostname", "", (text) => ({ value: text })),
     vxlanVni: read("VXLANVNI", 4096, readInteger(1, 0xffffff)),
     vxlanMtu: { 4: read("VXLANMTU", 0, readMtu), 6: read("VXLANMTUV6", 0, readMtu) },

@@ -36,6 +36,8 @@ type Rendered =
 export class DesiredTable {
   readonly family: TableFamily;
   readonly name: string;
+  /** The table exists in the kernel only while it has a base chain. */
+  readonly onDemand: boolean;
   readonly #offers = new Map<ObjectKey, () => Rendered>();
   readonly #sets = new Map<ObjectKey, DesiredSet>();
   readonly #flowtables = new Map<ObjectKey, FlowtableState>();
@@ -49,9 +51,15 @@ export class DesiredTable {
   readonly #appliedSets = new Map<string, DesiredSet>();
   readonly #appliedFlowtables = new Map<string, FlowtableState>();
 
-  constructor(family: TableFamily, name: string) {
+  constructor(family: TableFamily, name: string, { onDemand = false }: { readonly onDemand?: boolean } = {}) {
+    this.onDemand = onDemand;
     this.family = family;
     this.name = name;
+  }
+
+  /** Whether the table should exist in the kernel. */
+  get isWanted(): boolean {
+    return !this.onDemand || this.#roots.size > 0;
   }
 
   /** Offers a base chain: it is always live. Offering again replaces it. */

@@ -149,7 +149,7 @@ export class BgpPeerAddresses implements DeviceWork {
         this.#withoutIpv6.delete(name);
         return [];
       }
-      const isPeer = this.#endpoints.ownerOf(name)?.endpoint.local_bgp_peer !== undefined;
+      const isPeer = this.#endpoints.managedOwnerOf(name)?.endpoint.local_bgp_peer !== undefined;
       const wanted = isPeer ? this.#peering : [];
       const operations = this.#operations(known.index, wanted, byDevice.get(known.index) ?? []);
       // A link that goes down takes its IPv6 addresses along: that is nobody's doing.

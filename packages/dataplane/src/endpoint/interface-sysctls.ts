@@ -135,7 +135,8 @@ export class InterfaceSysctls {
     return true;
   }
 
-  #settings(name: string, { endpoint }: LocalWorkload, sysctls: Sysctls): Setting[] {
+  #settings(name: string, { attachment, endpoint }: LocalWorkload, sysctls: Sysctls): Setting[] {
+    if (attachment !== undefined) return [];
     const v4 = `net/ipv4/conf/${name}`;
     const v6 = `net/ipv6/conf/${name}`;
     const spoofs = this.#config.allowSpoofedSources && endpoint.allow_spoofed_source_prefixes.length > 0;

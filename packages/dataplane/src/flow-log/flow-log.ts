@@ -2,7 +2,7 @@ import { type CancelTimer, type Clock, messageOf } from "@bulrush/base";
 import type { LogMonitor, LogPacket } from "@bulrush/netlink";
 import type { Kernel } from "../kernel/kernel.ts";
 import type { Interfaces } from "../manager/interfaces.ts";
-import type { WorkloadEndpoints } from "../manager/workload-endpoints.ts";
+import { addressesOf, type WorkloadEndpoints } from "../manager/workload-endpoints.ts";
 import { FLOW_LOG_GROUPS, type FlowSource, parseFlowPrefix } from "./flow-prefix.ts";
 import type { FlowBatch, FlowRecord } from "./flow-record.ts";
 
@@ -129,7 +129,12 @@ export class FlowLog {
     const device = source.direction === "ingress" ? packet.outDevice : packet.inDevice;
     // A host endpoint's packets have the one device of their hook.
     const name = interfaces.byIndex(device ?? packet.inDevice ?? packet.outDevice ?? 0)?.name ?? "";
-    const workload = endpoints.ownerOf(name);
+    const address = source.direction === "ingress" ? packet.destination : packet.source;
+    const workload =
+      endpoints.ownerOf(name) ??
+      endpoints
+        .bridged()
+        .find(({ attachment, endpoint }) => attachment.bridge === name && addressesOf(endpoint).includes(address));
     return {
       ...source,
       atMs: clock.nowMs(),

@@ -81,6 +81,11 @@ export class InterfaceMonitor {
     for (const { link } of this.#links.values()) this.#publish(link.name);
   }
 
+  /** Returns the links as the kernel last reported them. A link's object is replaced whenever it changes. */
+  links(): Link[] {
+    return [...this.#links.values()].map(({ link }) => link);
+  }
+
   async stop(): Promise<void> {
     for (const known of this.#links.values()) {
       known.cancelDown?.();

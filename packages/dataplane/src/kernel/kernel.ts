@@ -16,7 +16,16 @@ import type { NftConnection, NftWatch, NftWatchOptions } from "@bulrush/nftables
 /** What the dataplane needs of the rtnetlink connection. */
 export type RouteAccess = Pick<
   RouteConnection,
-  "links" | "addresses" | "routes" | "neighbours" | "rules" | "qdiscs" | "ingressFilters" | "apply" | "close"
+  | "links"
+  | "vethPeer"
+  | "addresses"
+  | "routes"
+  | "neighbours"
+  | "rules"
+  | "qdiscs"
+  | "ingressFilters"
+  | "apply"
+  | "close"
 >;
 
 /** What the dataplane needs of connection tracking. */

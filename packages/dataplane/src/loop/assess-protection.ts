@@ -2,9 +2,10 @@ import type { Protection } from "../protection/protection.ts";
 import type { Running } from "./running.ts";
 
 /** Collects protection problems from every source. Runs at the end of each apply, so sources must be cheap. */
-export function assessProtection({ state }: Running): Protection {
+export function assessProtection({ programmer, state }: Running): Protection {
+  const pods = state.attachments.assess(programmer.isSupported(state.ruleset.pods.bridgeTable));
   return {
-    workloads: [...state.endpoints.all()].length,
-    problems: [],
+    workloads: pods.workloads,
+    problems: [...pods.problems],
   };
 }

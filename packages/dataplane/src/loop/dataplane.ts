@@ -45,7 +45,7 @@ export interface DataplaneOptions {
  *                      ┌─────────────────────────────────────┘
  *                      v
  *     throttle ──> deferred work ──> peering addresses; ───> nf_tables batch ──> routes, ──> sysctls ──> statuses ──> onApplied
- *        ^                           addresses released:         │   │           neighbours      │
+ *        ^         (pod discovery)   addresses released:         │   │           neighbours      │
  *        │                           route and flows go          │   │               │           │
  *        │                               │ failures              │   │               │ failures  │ failures
  *        └────── retry, 100 ms to 10 s ──┴───────────────────────│───┴───────────────┴───────────┘
@@ -117,6 +117,7 @@ class DataplaneLoop implements InspectableDataplane {
 
   resync(): void {
     this.#running?.programmer.queueRefresh();
+    this.#running?.state.attachments.queueResync();
     this.#running?.state.routes.queueResync();
     for (const device of this.#running?.state.devices ?? []) device.queueResync();
     this.#running?.state.peerAddresses.queueResync();
@@ -264,7 +265,9 @@ class DataplaneLoop implements InspectableDataplane {
     const { events, kernel } = this.#options;
     const startMs = this.#clock.monotonicMs();
     this.#dirty = false;
-    const failures: string[] = [];
+    const discovery = state.attachments.discover(() => running.monitor.links(), kernel, startMs);
+    if (discovery.pollInMs !== undefined) this.#wakeIn("discovery", discovery.pollInMs);
+    const failures = [...discovery.failures];
     state.completeDeferredWork();
     this.#devicesStep([state.peerAddresses], "peer", programmer, failures);
     this.#routesStep(state.routes.release(kernel.routes, kernel.conntrack, this.#clock.monotonicMs()), failures);
@@ -273,6 +276,7 @@ class DataplaneLoop implements InspectableDataplane {
       state.completeDeferredWork();
       await programmer.apply();
     }
+    failures.push(...state.attachments.deleteReleasedFlows(kernel));
     // Not before the rules: a host that forwards without them lets everything through.
     state.hostSysctls.keepAnnouncedRoutes(kernel.sysctls, kernel.routes, this.#onWarning);
     this.#sysctlsStep(state.hostSysctls, failures);

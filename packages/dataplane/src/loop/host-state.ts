@@ -1,5 +1,6 @@
 import type { Clock } from "@bulrush/base";
 import type { ToDataplane } from "@bulrush/proto";
+import { PodAttachments } from "../attachment/pod-attachments.ts";
 import type { DataplaneConfig } from "../config/dataplane-config.ts";
 import { BgpPeerAddresses } from "../endpoint/bgp-peer-addresses.ts";
 import { EndpointStatuses } from "../endpoint/endpoint-statuses.ts";
@@ -23,6 +24,7 @@ import { RoutesManager } from "../route/routes-manager.ts";
 
 /** Everything that is wanted of one host's kernel, worked out from messages and interfaces. */
 export interface HostState extends Manager {
+  readonly attachments: PodAttachments;
   readonly endpoints: WorkloadEndpoints;
   readonly ruleset: RulesetManagers;
   readonly routes: RoutesManager;
@@ -56,6 +58,8 @@ export function createHostState(config: DataplaneConfig, interfaces: Interfaces,
   const endpoints = new WorkloadEndpoints();
   const migrations = new LiveMigrations(config, endpoints, interfaces);
   const ruleset = new RulesetManagers({ config, endpoints, interfaces, onBadMember });
+  const attachments = new PodAttachments({ config, interfaces, endpoints, network: ruleset.pods });
+  interfaces.onChange.add(() => attachments.noticeInterface());
   const routes = new RoutesManager(config, endpoints, interfaces, ruleset.tables, migrations);
   const sysctls = new InterfaceSysctls(config, endpoints, interfaces);
   const { hostEndpoints } = ruleset;
@@ -70,6 +74,7 @@ export function createHostState(config: DataplaneConfig, interfaces: Interfaces,
   const statuses = new EndpointStatuses({ endpoints, hostEndpoints, interfaces, sysctls });
   const prefix = config.endpointStatusPrefix;
   return {
+    attachments,
     endpoints,
     ruleset,
     routes,
@@ -88,6 +93,7 @@ export function createHostState(config: DataplaneConfig, interfaces: Interfaces,
     hostSysctls: new HostSysctls(config),
     statuses,
     touchInterface(name: string): void {
+      attachments.noticeInterface();
       routes.touchInterface(name);
       reachability.touchInterface(name);
     },
@@ -99,7 +105,7 @@ export function createHostState(config: DataplaneConfig, interfaces: Interfaces,
     statusFiles: prefix === "" ? undefined : new StatusFiles(prefix),
     mtuFile,
     onUpdate(message: ToDataplane): void {
-      endpoints.onUpdate(message);
+      attachments.onUpdate(message);
       ruleset.onUpdate(message);
       routes.onUpdate(message);
       ipip.onUpdate(message);

@@ -117,6 +117,11 @@ export class RulesetProgrammer {
     this.#tables = options.tables;
   }
 
+  /** Returns false if the table was left out because the kernel does not support it. */
+  isSupported(table: DesiredTable): boolean {
+    return this.#tables.includes(table);
+  }
+
   /** Reads back and compares at the next {@link apply}, beside its own work. */
   queueRefresh(): void {
     this.#refreshDue = true;
@@ -233,7 +238,12 @@ export class RulesetProgrammer {
     const transaction = new Transaction();
     for (const table of this.#tables) {
       const difference = table.difference();
-      if (difference !== undefined) planTable(difference.desired, difference.current, transaction);
+      if (difference === undefined) continue;
+      if (!table.isWanted) removeTable(transaction, table);
+      else {
+        if (table.onDemand) transaction.addTable({ family: table.family, name: table.name });
+        planTable(difference.desired, difference.current, transaction);
+      }
     }
     return transaction;
   }
@@ -258,6 +268,10 @@ export class RulesetProgrammer {
     const transaction = new Transaction();
     for (const table of this.#tables) {
       const present: TableReadback | undefined = nft.readTable(table.family, table.name);
+      if (!table.isWanted) {
+        if (present !== undefined) removeTable(transaction, table);
+        continue;
+      }
       this.counters.reads++;
       const wanted = table.state();
       if (!this.#adopted && this.#options.isFilter?.(table) === true && isUnfiltered(wanted, present))
@@ -277,7 +291,8 @@ export class RulesetProgrammer {
     const { nft } = this.#options;
     const marks = this.#marks();
     if (!marks.isEmpty) this.#runOne(marks);
-    const wanted = this.#tables.map((table) => table.state());
+    const unwanted = this.#tables.filter((table) => !table.isWanted && table.difference() !== undefined);
+    const wanted = this.#tables.filter((table) => table.isWanted).map((table) => table.state());
     const standby = wanted.map(standbyOf);
     const present = standby.map(({ family, name }) => nft.readTable(family, name));
     if (!present.some((table) => table !== undefined && isLive(table))) {
@@ -287,7 +302,7 @@ export class RulesetProgrammer {
       this.#runOne(planTakeover(standby, wanted));
     } else this.#remove(wanted);
     this.#runCut(planQuietly(wanted));
-    this.#runOne(planTakeover(wanted, standby));
+    this.#runOne(planTakeover(wanted, [...standby, ...unwanted.map((table) => table.state())]));
   }
 
   #remove(tables: readonly TableState[]): void {

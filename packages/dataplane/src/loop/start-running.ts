@@ -63,6 +63,7 @@ export function startRunning(
   });
   // Where interfaces were only touched, what their routes lack would be taken for what went with them.
   const queueResync = (): void => {
+    state.attachments.queueResync();
     state.routes.queueResync();
     for (const device of [state.peerAddresses, ...state.devices]) device.queueResync();
   };
@@ -84,6 +85,7 @@ export function startRunning(
       if (state.routes.noticeAddressGone(address)) setDirty();
     },
     onRoute: (event) => {
+      if (state.attachments.noticeRoute(event)) setDirty();
       if (state.routes.noticeRoute(event)) setDirty();
     },
     onFatal: (error) => onFatal(monitorError(error)),
@@ -116,8 +118,10 @@ export function startRunning(
     clock,
     interfaces,
     tables: state.ruleset.tables,
-    isUplink: (name) => parsed.mtuInterfacePattern.test(name) || tunnels.has(name),
-    isWorkload: (name) => isWorkloadInterface(name, parsed.interfacePrefixes),
+    isUplink: (name) =>
+      !state.ruleset.pods.isPodInterface(name) && (parsed.mtuInterfacePattern.test(name) || tunnels.has(name)),
+    isWorkload: (name) =>
+      isWorkloadInterface(name, parsed.interfacePrefixes) || state.ruleset.pods.isPodInterface(name),
     generation: () => programmer.counters.transactions,
     onWarning,
     wakeIn: (delayMs) => wakeIn("recheck", delayMs),

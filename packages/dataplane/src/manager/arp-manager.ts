@@ -1,10 +1,9 @@
 import { compareStrings } from "@bulrush/base";
-import { formatAddress, parseCidr } from "@bulrush/ip";
 import type { ToDataplane } from "@bulrush/proto";
 import { DesiredTable } from "../desired/desired-table.ts";
 import { ARP_TABLE, arpChain, arpOutput } from "../render/arp-chains.ts";
 import type { Manager } from "./manager.ts";
-import type { WorkloadEndpoints } from "./workload-endpoints.ts";
+import { addressesOf, type WorkloadEndpoints } from "./workload-endpoints.ts";
 
 /**
  * The table that keeps the host from answering ARP for a workload's own address. Its hook is taken while there are
@@ -56,11 +55,7 @@ export class ArpManager implements Manager {
 
   /** Single addresses, sorted. */
   #addressesOf(name: string): string[] {
-    const nets = this.#endpoints.ownerOf(name)?.endpoint.ipv4_nets ?? [];
-    const addresses = nets.flatMap((net) => {
-      const cidr = parseCidr(net);
-      return cidr?.family === 4 && cidr.prefixLength === 32 ? [formatAddress(cidr)] : [];
-    });
-    return [...new Set(addresses)].sort();
+    const owner = this.#endpoints.managedOwnerOf(name);
+    return owner === undefined ? [] : [...new Set(addressesOf(owner.endpoint, 4))].sort();
   }
 }

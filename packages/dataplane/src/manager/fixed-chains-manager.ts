@@ -16,6 +16,7 @@ import type { HostEndpointsManager } from "./host-endpoints-manager.ts";
 import type { IpSetsManager } from "./ip-sets-manager.ts";
 import type { Manager } from "./manager.ts";
 import type { PacketRatesManager } from "./packet-rates-manager.ts";
+import type { PodNetworkManager } from "./pod-network-manager.ts";
 import type { WorkloadChainsManager } from "./workload-chains-manager.ts";
 import { withoutOverlaps } from "./without-overlaps.ts";
 
@@ -27,6 +28,7 @@ export interface FixedChainsInputs {
   readonly tables: DesiredTables;
   readonly ipSets: IpSetsManager;
   readonly hostEndpoints: HostEndpointsManager;
+  readonly pods: PodNetworkManager;
   readonly workloads: WorkloadChainsManager;
   readonly packetRates: PacketRatesManager;
   readonly floatingIps: FloatingIpsManager;
@@ -74,6 +76,7 @@ export class FixedChainsManager implements Manager {
     hostEndpoints.onMatchChange.add(({ byInterface, wildcard }) =>
       this.#setTopology({ hostEndpoints: byInterface.size > 0 || wildcard !== undefined }),
     );
+    inputs.pods.onTopologyChange.add((topology) => this.#setTopology(topology));
     workloads.onAdminDownChange.add((adminDown) => this.#setTopology({ adminDown }));
     packetRates.onPresenceChange.add((present) => this.#setTopology({ packetRates: present }));
     dscp.onPresenceChange.add((present) => this.#setTopology({ dscp: present }));

@@ -1,7 +1,7 @@
 import type { DataplaneHostEndpoint, TierInfo, ToDataplane } from "@bulrush/proto";
 import type { DataplaneConfig } from "../config/dataplane-config.ts";
 import type { DesiredTables } from "../desired/tables.ts";
-import { hostDispatch, type PacketSide } from "../render/dispatch.ts";
+import { hostDispatch } from "../render/dispatch.ts";
 import { type EndpointChainInput, renderEndpointChain } from "../render/endpoint-chain.ts";
 import { type Layer, layered } from "../render/layer.ts";
 import { type Direction, endpointChain } from "../render/names.ts";
@@ -10,6 +10,8 @@ import { type HostEndpointMatch, matchHostEndpoints } from "./host-endpoint-matc
 import type { Interfaces } from "./interfaces.ts";
 import { Listeners } from "./listeners.ts";
 import type { Manager } from "./manager.ts";
+import { type PacketSide, workloadMatches } from "../render/workload-match.ts";
+import type { PodNetworkManager } from "./pod-network-manager.ts";
 import type { PolicyGroups } from "./policy-groups.ts";
 
 /** One dispatch chain of host endpoints and what the chains behind it are made of. */
@@ -95,13 +97,24 @@ export class HostEndpointsManager implements Manager {
   readonly #config: DataplaneConfig;
   readonly #tables: DesiredTables;
   readonly #interfaces: Interfaces;
+  readonly #pods: PodNetworkManager;
   readonly #groups: PolicyGroups;
   readonly #endpoints = new Map<string, DataplaneHostEndpoint>();
   #offered = new Set<string>();
   #match: HostEndpointMatch = { byInterface: new Map(), wildcard: undefined };
   #dirty = true;
 
-  constructor(config: DataplaneConfig, tables: DesiredTables, interfaces: Interfaces, groups: PolicyGroups) {
+  constructor(
+    config: DataplaneConfig,
+    tables: DesiredTables,
+    interfaces: Interfaces,
+    groups: PolicyGroups,
+    pods: PodNetworkManager,
+  ) {
+    this.#pods = pods;
+    pods.onTopologyChange.add(() => {
+      this.#dirty = true;
+    });
     this.#config = config;
     this.#tables = tables;
     this.#interfaces = interfaces;
@@ -156,15 +169,14 @@ export class HostEndpointsManager implements Manager {
     for (const [name, id] of this.#match.byInterface) chains.set(name, this.#offerEndpoint(variant, name, id));
     const { wildcard } = this.#match;
     const { layer, dispatch: name, side } = variant;
-    const others =
+    const target =
       variant.wildcard === "nothing" || wildcard === undefined
         ? undefined
-        : {
-            chain: this.#offerEndpoint(variant, ANY_INTERFACE, wildcard),
-            judgesWorkloads: variant.wildcard === "all",
-          };
-    const { chain, map } = hostDispatch(layer, name, side, chains, others, this.#config);
-    for (const table of this.#tables.values()) {
+        : this.#offerEndpoint(variant, ANY_INTERFACE, wildcard);
+    for (const [family, table] of this.#tables) {
+      const except = variant.wildcard === "all" ? [] : workloadMatches(side, this.#config, this.#pods.topology, family);
+      const others = target === undefined ? undefined : { chain: target, except };
+      const { chain, map } = hostDispatch(layer, name, side, chains, others);
       table.offerChain(chain.name, () => chain);
       table.offerMap(map);
     }

@@ -12,6 +12,7 @@ import { IpSetsManager } from "./ip-sets-manager.ts";
 import type { Manager } from "./manager.ts";
 import { OffloadExceptions } from "../offload/offload-exceptions.ts";
 import { PacketRatesManager } from "./packet-rates-manager.ts";
+import { PodNetworkManager } from "./pod-network-manager.ts";
 import { PolicyGroups } from "./policy-groups.ts";
 import { PolicyManager } from "./policy-manager.ts";
 import { WorkloadChainsManager } from "./workload-chains-manager.ts";
@@ -32,6 +33,7 @@ export interface RulesetInputs {
  *                             │    └──shape─┐          │
  *     IPAMPool*, BGP ──> FixedChainsManager<┘ <──down?─┼─────── WorkloadChainsManager <── WorkloadEndpoints
  *                             │  ^──any?── PacketRates, FloatingIps, DSCP <── endpoints       │
+ *                             │  ^──any?── PodNetworkManager <── PodNetwork, endpoints        │
  *                             │  ^──any?── HostEndpointsManager <── HostEndpoint*, Interfaces │
  *                             v                    v   v                                      v
  *                         ┌───────────────────── DesiredTable (one a family) ─────────────────────┐
@@ -40,6 +42,7 @@ export class RulesetManagers implements Manager {
   readonly tables: DesiredTables;
   readonly ipSets: IpSetsManager;
   readonly hostEndpoints: HostEndpointsManager;
+  readonly pods: PodNetworkManager;
   readonly #arp: ArpManager;
   readonly #managers: readonly Manager[];
 
@@ -47,8 +50,9 @@ export class RulesetManagers implements Manager {
     this.tables = createDesiredTables(config.ipv6Support);
     this.ipSets = new IpSetsManager(this.tables, onBadMember);
     this.#arp = new ArpManager(endpoints);
+    this.pods = new PodNetworkManager(this.tables, endpoints);
     const groups = new PolicyGroups(config, this.tables);
-    this.hostEndpoints = new HostEndpointsManager(config, this.tables, interfaces, groups);
+    this.hostEndpoints = new HostEndpointsManager(config, this.tables, interfaces, groups, this.pods);
     const workloads = new WorkloadChainsManager(config, this.tables, endpoints, groups);
     const packetRates = new PacketRatesManager(this.tables, endpoints);
     const floatingIps = new FloatingIpsManager(config, this.tables, endpoints);
@@ -60,6 +64,7 @@ export class RulesetManagers implements Manager {
       tables,
       ipSets,
       hostEndpoints,
+      pods: this.pods,
       workloads,
       packetRates,
       floatingIps,
@@ -67,6 +72,7 @@ export class RulesetManagers implements Manager {
     });
     this.#managers = [
       this.ipSets,
+      this.pods,
       this.hostEndpoints,
       workloads,
       packetRates,
@@ -80,9 +86,9 @@ export class RulesetManagers implements Manager {
     ];
   }
 
-  /** The tables of both families, and that of ARP. */
+  /** The IP tables, the ARP table and the bridge table. */
   get allTables(): readonly DesiredTable[] {
-    return [...this.tables.values(), this.#arp.table];
+    return [...this.tables.values(), this.#arp.table, this.pods.bridgeTable];
   }
 
   onUpdate(message: ToDataplane): void {

@@ -13,13 +13,18 @@ import { qosLimits, renderConnectionLimit } from "../render/qos-rules.ts";
 import { rpfSkipChain } from "../render/raw-chains.ts";
 import type { Family } from "../render/statements.ts";
 import { CHAIN } from "../render/topology.ts";
+import { hairpinMatch } from "../render/workload-match.ts";
 import { Listeners } from "./listeners.ts";
 import type { Manager } from "./manager.ts";
 import type { PolicyGroups } from "./policy-groups.ts";
-import type { LocalWorkload, WorkloadEndpoints } from "./workload-endpoints.ts";
+import { addressesOf, type LocalWorkload, type WorkloadEndpoints } from "./workload-endpoints.ts";
 
 const LAYER = "filter";
 const DIRECTIONS: readonly Direction[] = ["ingress", "egress"];
+const DISPATCHES = [
+  ["egress", CHAIN.fromWorkload, "in"],
+  ["ingress", CHAIN.toWorkload, "out"],
+] as const;
 
 /** The chains of workload endpoints, and the maps that lead from interface names to them. */
 export class WorkloadChainsManager implements Manager {
@@ -35,6 +40,8 @@ export class WorkloadChainsManager implements Manager {
   /** Invariant: the interfaces whose endpoints are down by their owner's wish. */
   readonly #down = new Set<string>();
   #dispatchStale = true;
+  /** The dispatch maps contain addresses, which can change while the interface name stays the same. */
+  #hasBridged = false;
 
   constructor(config: DataplaneConfig, tables: DesiredTables, endpoints: WorkloadEndpoints, groups: PolicyGroups) {
     this.#config = config;
@@ -56,7 +63,8 @@ export class WorkloadChainsManager implements Manager {
     for (const name of this.#dirty) {
       const workload = this.#endpoints.ownerOf(name);
       if (workload !== undefined) {
-        if (!this.#offered.has(name)) this.#dispatchStale = true;
+        if (!this.#offered.has(name) || this.#hasBridged || workload.attachment?.kind === "bridged")
+          this.#dispatchStale = true;
         this.#offered.add(name);
         this.#offer(name, workload);
       } else if (this.#offered.delete(name)) {
@@ -85,23 +93,22 @@ export class WorkloadChainsManager implements Manager {
     if (before > 0 !== this.#down.size > 0) this.onAdminDownChange.notify(this.#down.size > 0);
   }
 
-  #offer(name: string, { endpoint }: LocalWorkload): void {
+  #offer(name: string, workload: LocalWorkload): void {
+    const { endpoint } = workload;
     for (const direction of DIRECTIONS) {
       const chainName = endpointChain("workload", direction, name);
       const tiers = this.#groups.group(endpoint.tiers, direction);
       const { connections } = qosLimits(endpoint.qos_controls, direction);
       this.#offerLimit(name, direction, connections);
       this.#groups.use(chainName, LAYER, direction, tiers);
-      // Nothing in the chain depends on the family: both tables share the one object.
-      let rendered: ChainState | undefined;
-      const render = (): ChainState => {
-        rendered ??= renderEndpointChain(
+      const render = (family: Family): ChainState =>
+        renderEndpointChain(
           {
             name: chainName,
             layer: LAYER,
             direction,
             kind: "workload",
-            interfaceName: name,
+            hairpin: hairpinMatch(workload, direction === "egress" ? "out" : "in", family),
             adminUp: endpoint.state === "active",
             tiers,
             profiles: endpoint.profile_ids,
@@ -109,9 +116,12 @@ export class WorkloadChainsManager implements Manager {
           },
           this.#config,
         );
-        return rendered;
-      };
-      for (const table of this.#tables.values()) table.offerChain(layered(LAYER, chainName), render);
+      // Only the chain of a bridged pod depends on the family. Otherwise both tables share one object.
+      let shared: ChainState | undefined;
+      for (const [family, table] of this.#tables)
+        table.offerChain(layered(LAYER, chainName), () =>
+          workload.attachment?.kind === "bridged" ? render(family) : (shared ??= render(family)),
+        );
     }
   }
 
@@ -133,19 +143,23 @@ export class WorkloadChainsManager implements Manager {
   }
 
   #offerDispatch(): void {
-    const chainsOf = (direction: Direction): Map<string, string> =>
-      new Map(
-        [...this.#offered].sort(compareStrings).map((name) => [name, endpointChain("workload", direction, name)]),
-      );
-    const dispatches = [
-      workloadDispatch(CHAIN.fromWorkload, "in", chainsOf("egress"), this.#config),
-      workloadDispatch(CHAIN.toWorkload, "out", chainsOf("ingress"), this.#config),
-    ];
-    for (const table of this.#tables.values())
-      for (const { chain, map } of dispatches) {
+    const bridged = this.#endpoints.bridged();
+    const names = [...this.#offered].sort(compareStrings);
+    for (const [direction, dispatch, side] of DISPATCHES) {
+      const chainOf = (name: string): string => endpointChain("workload", direction, name);
+      const byInterface = new Map(names.map((name) => [name, chainOf(name)]));
+      for (const [family, table] of this.#tables) {
+        const byAddress = new Map(
+          bridged.flatMap(({ endpoint }) =>
+            addressesOf(endpoint, family).map((ip) => [ip, chainOf(endpoint.name)] as const),
+          ),
+        );
+        const { chain, maps } = workloadDispatch(dispatch, side, { byInterface, byAddress }, this.#config, family);
         table.offerChain(chain.name, () => chain);
-        table.offerMap(map);
+        for (const map of maps) table.offerMap(map);
       }
+    }
+    this.#hasBridged = bridged.length > 0;
   }
 
   #offerSpoofing(): void {

@@ -1,12 +1,39 @@
 import { compareStrings } from "@bulrush/base";
+import { type Family, formatAddress, isHostCidr, parseCidr } from "@bulrush/ip";
 import type { DataplaneWorkloadEndpoint, ToDataplane, WorkloadEndpointID } from "@bulrush/proto";
 import { canBeInterface } from "./interface-name.ts";
 import { Listeners } from "./listeners.ts";
 
-/** A local workload endpoint as the last message told it. */
+/** How another CNI plugin attached a pod: by a veth with a host route, or by a veth that is a bridge port. */
+export type Attachment =
+  | { readonly kind: "routed" }
+  | {
+      readonly kind: "bridged";
+      readonly bridge: string;
+      /** MAC address of the pod's end of the veth. */
+      readonly mac: string;
+    };
+
+/** A local workload endpoint. */
 export interface LocalWorkload {
   readonly id: WorkloadEndpointID;
   readonly endpoint: DataplaneWorkloadEndpoint;
+  /**
+   * Present if the interface was discovered from the kernel. `endpoint.name` is then the discovered veth, and its
+   * routes and sysctls belong to the CNI plugin.
+   */
+  readonly attachment?: Attachment;
+}
+
+/** A workload whose veth is a bridge port. */
+export type BridgedWorkload = LocalWorkload & { readonly attachment: Extract<Attachment, { kind: "bridged" }> };
+
+/** Returns the endpoint's canonical IP addresses, without prefix lengths. Default: both families. */
+export function addressesOf({ ipv4_nets, ipv6_nets }: DataplaneWorkloadEndpoint, family?: Family): string[] {
+  return [...ipv4_nets, ...ipv6_nets].flatMap((net) => {
+    const cidr = parseCidr(net);
+    return cidr !== undefined && isHostCidr(cidr) && cidr.family === (family ?? cidr.family) ? formatAddress(cidr) : [];
+  });
 }
 
 /** One text for an id; ids in order of these texts are in order of orchestrator, workload, endpoint. */
@@ -27,7 +54,7 @@ export class WorkloadEndpoints {
   readonly #claims = new Map<string, string[]>();
 
   onUpdate(message: ToDataplane): void {
-    if (message.msg === "WorkloadEndpointUpdate") this.#put({ id: message.id, endpoint: message.endpoint });
+    if (message.msg === "WorkloadEndpointUpdate") this.put({ id: message.id, endpoint: message.endpoint });
     else if (message.msg === "WorkloadEndpointRemove") this.#remove(workloadKey(message.id));
   }
 
@@ -35,6 +62,19 @@ export class WorkloadEndpoints {
   ownerOf(interfaceName: string): LocalWorkload | undefined {
     const key = this.#claims.get(interfaceName)?.[0];
     return key === undefined ? undefined : this.#byKey.get(key);
+  }
+
+  /** Like {@link ownerOf}, but `undefined` if another CNI plugin configures the interface. */
+  managedOwnerOf(interfaceName: string): LocalWorkload | undefined {
+    const owner = this.ownerOf(interfaceName);
+    return owner?.attachment === undefined ? owner : undefined;
+  }
+
+  /** Returns the endpoints that are attached to a bridge. */
+  bridged(): BridgedWorkload[] {
+    return [...this.#byKey.values()].filter(
+      (workload): workload is BridgedWorkload => workload.attachment?.kind === "bridged",
+    );
   }
 
   /** Names with an owner. */
@@ -51,7 +91,8 @@ export class WorkloadEndpoints {
     return this.#byKey.size;
   }
 
-  #put(workload: LocalWorkload): void {
+  /** Adds or replaces an endpoint. */
+  put(workload: LocalWorkload): void {
     const key = workloadKey(workload.id);
     const { name } = workload.endpoint;
     const before = this.#byKey.get(key);

@@ -104,7 +104,7 @@ export class BandwidthManager implements DeviceWork {
   }
 
   #wanted(name: string, mtu: number): Bandwidth {
-    const controls = this.#endpoints.ownerOf(name)?.endpoint.qos_controls;
+    const controls = this.#endpoints.managedOwnerOf(name)?.endpoint.qos_controls;
     if (controls === undefined) return UNLIMITED;
     return { ingress: tokenBucketOf(controls, "ingress", mtu), egress: tokenBucketOf(controls, "egress", mtu) };
   }

@@ -5,7 +5,9 @@ import { rule } from "./layer.ts";
 import { matchBlocks } from "./rule/match-blocks.ts";
 import { ruleMatch } from "./rule/rule-match.ts";
 import type { SetLookup } from "./set-shape.ts";
-import { COUNTER, type Family, newFlow, outInterfaces } from "./statements.ts";
+import { COUNTER, type Family, newFlow } from "./statements.ts";
+import type { Topology } from "./topology.ts";
+import { workloadMatches } from "./workload-match.ts";
 
 /** Id of the set of pods, of all hosts, that take part in Istio's ambient mesh. Sent while the mode is on. */
 export const AMBIENT_SET = "all-istio-weps";
@@ -14,7 +16,12 @@ export const AMBIENT_SET = "all-istio-weps";
  * The first packet of a TCP connection between two such pods, on its way to the one that is here, gets a DSCP that tells
  * that both ends are in the mesh.
  */
-export function ambientDscpRules(config: DataplaneConfig, family: Family, sets: SetLookup): RuleState[] {
+export function ambientDscpRules(
+  config: DataplaneConfig,
+  topology: Topology,
+  family: Family,
+  sets: SetLookup,
+): RuleState[] {
   const within: DataplaneRule = {
     action: "allow",
     ip_version: "ANY",
@@ -28,8 +35,8 @@ export function ambientDscpRules(config: DataplaneConfig, family: Family, sets: 
   const { before, condition } = matchBlocks(matched.groups, config.marks);
   return [
     ...before,
-    ...config.interfacePrefixes.map((prefix) =>
-      rule(newFlow(), outInterfaces(prefix), ...condition, ...matched.statements, COUNTER, {
+    ...workloadMatches("out", config, topology, family).map((toWorkload) =>
+      rule(newFlow(), ...toWorkload, ...condition, ...matched.statements, COUNTER, {
         kind: "set-dscp",
         family,
         dscp: config.ambientDscp,

@@ -1,11 +1,9 @@
-import type { ChainState, RuleState, Verdict, VerdictMapState } from "@bulrush/nftables";
+import type { ChainState, RuleState, Statement, Verdict, VerdictMapState } from "@bulrush/nftables";
 import type { DataplaneConfig } from "../config/dataplane-config.ts";
 import { chain, commented, type Layer, layered, rule } from "./layer.ts";
-import { goto, inInterfaces, meta, outInterfaces, RETURN, verdict } from "./statements.ts";
+import { addressKey, type Family, goto, RETURN, verdict } from "./statements.ts";
 import { deny } from "./verdicts.ts";
-
-/** Which interface of the packet is looked up: where it came from, or where it goes. */
-export type PacketSide = "in" | "out";
+import { addressOn, interfaceOn, isPodBridge, type PacketSide } from "./workload-match.ts";
 
 /** A lookup chain and the map that it asks. They have the same name. */
 export interface Dispatch {
@@ -24,22 +22,33 @@ function dispatchMap(layer: Layer, name: string, chains: ChainByInterface): Verd
 }
 
 function lookup(layer: Layer, name: string, side: PacketSide): RuleState {
-  return rule({ kind: "vmap", key: meta(side === "in" ? "iifname" : "oifname"), map: layered(layer, name) });
+  return rule({ kind: "vmap", key: interfaceOn(side), map: layered(layer, name) });
 }
 
-/** To the chain of the workload on the packet's interface. An interface without one is closed. */
+/** The chains of local workloads for one direction and IP family, without the layer. */
+export interface WorkloadChains {
+  readonly byInterface: ChainByInterface;
+  /** Bridged pods by IP address, because IP hooks see the bridge and not the port. */
+  readonly byAddress: ReadonlyMap<string, string>;
+}
+
+/** Renders the chain that sends a packet to its workload's chain, and denies it if there is no such workload. */
 export function workloadDispatch(
   name: string,
   side: PacketSide,
-  chains: ChainByInterface,
+  { byAddress, byInterface }: WorkloadChains,
   config: DataplaneConfig,
-): Dispatch {
+  family: Family,
+): { readonly chain: ChainState; readonly maps: readonly VerdictMapState[] } {
+  const bridged = { ...dispatchMap("filter", `${name}-bridged`, byAddress), key: addressKey(family) };
+  const lookupBridged = rule(isPodBridge(side), { kind: "vmap", key: addressOn(side, family), map: bridged.name });
   return {
     chain: chain("filter", name, [
       lookup("filter", name, side),
+      ...(byAddress.size > 0 ? [lookupBridged] : []),
       commented("Unknown interface", ...deny("filter", config)),
     ]),
-    map: dispatchMap("filter", name, chains),
+    maps: [dispatchMap("filter", name, byInterface), bridged],
   };
 }
 
@@ -47,8 +56,8 @@ export function workloadDispatch(
 export interface WildcardDispatch {
   /** Its chain, without the layer. */
   readonly chain: string;
-  /** False: interfaces of workloads are left out. */
-  readonly judgesWorkloads: boolean;
+  /** Packets that meet one of these matches are exempt from the wildcard endpoint. */
+  readonly except: readonly (readonly Statement[])[];
 }
 
 /**
@@ -61,13 +70,10 @@ export function hostDispatch(
   side: PacketSide,
   chains: ChainByInterface,
   wildcard: WildcardDispatch | undefined,
-  config: DataplaneConfig,
 ): Dispatch {
   const rules: RuleState[] = [lookup(layer, name, side)];
   if (wildcard !== undefined) {
-    if (!wildcard.judgesWorkloads)
-      for (const prefix of config.interfacePrefixes)
-        rules.push(rule(side === "in" ? inInterfaces(prefix) : outInterfaces(prefix), verdict(RETURN)));
+    rules.push(...wildcard.except.map((match) => rule(...match, verdict(RETURN))));
     rules.push(rule(goto(layered(layer, wildcard.chain))));
   }
   return { chain: chain(layer, name, rules), map: dispatchMap(layer, name, chains) };

@@ -42,8 +42,8 @@ export interface EndpointChainInput {
   /** Those with policies that count in this direction. */
   readonly tiers: readonly GroupedTier[];
   readonly profiles: readonly string[];
-  /** Of a workload: what it sends itself, by way of a service that chose it, is let through. */
-  readonly interfaceName?: string;
+  /** For a workload: matches the packets that it sends to itself through a Service. They are always allowed. */
+  readonly hairpin?: readonly Statement[] | undefined;
   /** Jumped to behind what is established, for workloads whose connections are bounded. */
   readonly connectionLimitChain?: string;
   /** Jumped to ahead of policy, for host endpoints. */
@@ -114,10 +114,9 @@ function conntrackRules({ kind, layer }: EndpointChainInput, config: DataplaneCo
  * No policy sees what a workload sends to its own address. Where it calls a service, and the backend that is chosen is
  * itself, the packet goes out and comes back by one interface: that is the same, and is as if policy allowed it.
  */
-function toItself({ direction, interfaceName, layer }: EndpointChainInput): RuleState[] {
-  if (interfaceName === undefined) return [];
-  const isBack = equals(meta(direction === "egress" ? "oifname" : "iifname"), interfaceName);
-  return [commented("To itself, by a service", isBack, COUNTER, decide(layer, "accepted"))];
+function toItself({ hairpin, layer }: EndpointChainInput): RuleState[] {
+  if (hairpin === undefined) return [];
+  return [commented("To itself, by a service", ...hairpin, COUNTER, decide(layer, "accepted"))];
 }
 
 /** A workload must not put packets into the cluster's tunnels. */

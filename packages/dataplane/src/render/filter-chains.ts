@@ -16,12 +16,10 @@ import {
   type Family,
   goto,
   icmpv6Types,
-  inInterfaces,
   inNet,
   jump,
   marked,
   meta,
-  outInterfaces,
   RETURN,
   setMark,
   unmarked,
@@ -31,6 +29,8 @@ import {
 import { CHAIN, type Topology } from "./topology.ts";
 import { allow, deny } from "./verdicts.ts";
 import { ipipInput, ipipOutput, vxlanInput, vxlanOutput, wireguardInput, wireguardOutput } from "./tunnel-rules.ts";
+import { isPodBridge, workloadMatches } from "./workload-match.ts";
+import { BRIDGED_ICMPV6 } from "./bridge-chains.ts";
 import { hostServices } from "./openstack-rules.ts";
 
 const LAYER = "filter";
@@ -51,8 +51,8 @@ export function inputChain(config: DataplaneConfig, topology: Topology, family: 
   if (topology.ipip && family === 4) rules.push(...ipipInput(config, sets));
   if (topology.vxlan[family]) rules.push(...vxlanInput(config, family, sets));
   rules.push(...wireguardInput(config, family));
-  for (const prefix of config.interfacePrefixes)
-    rules.push(rule(inInterfaces(prefix), goto(layered(LAYER, CHAIN.workloadToHost))));
+  for (const fromWorkload of workloadMatches("in", config, topology, family))
+    rules.push(rule(...fromWorkload, goto(layered(LAYER, CHAIN.workloadToHost))));
   if (topology.hostEndpoints)
     rules.push(
       rule(marked(accept), ...allow(LAYER, config)),
@@ -85,13 +85,26 @@ export function workloadToHostChain(config: DataplaneConfig, topology: Topology,
 export function forwardChain(config: DataplaneConfig, topology: Topology, family: Family): ChainState {
   const { accept, pass, scratch0, scratch1 } = config.marks;
   const rules: RuleState[] = [rule(clearMark(pass + scratch0 + scratch1))];
+  if (topology.podBridges && family === 6)
+    rules.push(
+      commented(
+        "Neighbor discovery on a pod bridge",
+        isPodBridge("in"),
+        isPodBridge("out"),
+        ...icmpv6Types(BRIDGED_ICMPV6),
+        COUNTER,
+        verdict(ACCEPT),
+      ),
+    );
   // Ahead of all that lets through what is established, of a host endpoint or of the other end.
   if (topology.adminDown) rules.push(rule(to(CHAIN.adminDown)));
   if (topology.packetRates) rules.push(rule(to(CHAIN.packetRate)));
   rules.push(...flowOffloadRules(config, family));
   if (topology.hostEndpoints) rules.push(rule(unmarked(accept), to(CHAIN.fromHostForward)));
-  for (const prefix of config.interfacePrefixes)
-    rules.push(rule(inInterfaces(prefix), to(CHAIN.fromWorkload)), rule(outInterfaces(prefix), to(CHAIN.toWorkload)));
+  rules.push(
+    ...workloadMatches("in", config, topology, family).map((match) => rule(...match, to(CHAIN.fromWorkload))),
+    ...workloadMatches("out", config, topology, family).map((match) => rule(...match, to(CHAIN.toWorkload))),
+  );
   if (topology.hostEndpoints) rules.push(rule(to(CHAIN.toHostForward)));
   if (topology.serviceCidrs.length > 0) rules.push(rule(to(CHAIN.cidrBlock)));
   return chain(LAYER, CHAIN.forward, rules);
@@ -122,7 +135,7 @@ export function outputChain(config: DataplaneConfig, topology: Topology, family:
   const { accept, pass, scratch0, scratch1 } = config.marks;
   return chain(LAYER, CHAIN.output, [
     rule(marked(accept), ...allow(LAYER, config)),
-    ...config.interfacePrefixes.map((prefix) => rule(outInterfaces(prefix), verdict(RETURN))),
+    ...workloadMatches("out", config, topology, family).map((match) => rule(...match, verdict(RETURN))),
     ...(topology.ipip && family === 4 ? ipipOutput(config, sets) : []),
     ...(topology.vxlan[family] ? vxlanOutput(config, family, sets) : []),
     ...wireguardOutput(config, family),

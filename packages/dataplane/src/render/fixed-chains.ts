@@ -58,7 +58,7 @@ export function fixedChains(config: DataplaneConfig, topology: Topology, family:
     cidrBlockChain(config, topology, family),
     ...decisionChains(config),
   ];
-  if (marksPlainPackets(config, family)) others.push(wireguardIncomingChain(config, family));
+  if (marksPlainPackets(config, family)) others.push(wireguardIncomingChain(config, topology, family));
   if (topology.hostEndpoints) {
     base.push(
       hook("mangle", "prerouting", PRIORITY.mangle, CHAIN.prerouting),

@@ -42,7 +42,7 @@ export function manglePostroutingChain(
 ): ChainState {
   const { accept, pass, scratch0, scratch1 } = config.marks;
   const dscp = [
-    ...(topology.ambient ? ambientDscpRules(config, family, sets) : []),
+    ...(topology.ambient ? ambientDscpRules(config, topology, family, sets) : []),
     ...(topology.dscp[family] ? dscpRules(config, family, sets) : []),
   ];
   if (!topology.hostEndpoints) return chain(LAYER, CHAIN.postrouting, dscp);

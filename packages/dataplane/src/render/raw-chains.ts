@@ -8,7 +8,6 @@ import {
   COUNTER,
   equals,
   type Family,
-  inInterfaces,
   inNet,
   jump,
   marked,
@@ -21,6 +20,7 @@ import {
 import { CHAIN, type Topology } from "./topology.ts";
 import { deny } from "./verdicts.ts";
 import { vxlanUntracked } from "./tunnel-rules.ts";
+import { isNotPodBridge, workloadMatches } from "./workload-match.ts";
 import { dhcpRequest } from "./openstack-rules.ts";
 
 const LAYER = "raw";
@@ -35,7 +35,7 @@ export function rawPreroutingChain(config: DataplaneConfig, topology: Topology, 
     rule(clearMark(accept + pass + scratch0 + scratch1)),
     ...(marksPlainPackets(config, family) ? [rule(jump(layered(LAYER, CHAIN.wireguardIncoming)))] : []),
     ...(topology.vxlan[family] ? [vxlanUntracked(config)] : []),
-    ...config.interfacePrefixes.map((prefix) => rule(inInterfaces(prefix), setMark(scratch0))),
+    ...workloadMatches("in", config, topology, family).map((match) => rule(...match, setMark(scratch0))),
   ];
   if (config.allowSpoofedSources) rules.push(rule(marked(scratch0), jump(layered(LAYER, CHAIN.rpfSkip))));
   rules.push(
@@ -43,6 +43,8 @@ export function rawPreroutingChain(config: DataplaneConfig, topology: Topology, 
     commented(
       "Source without a route back",
       marked(scratch0),
+      // The bridge table checks sources per port, and a bridge without an address has no route back.
+      ...(topology.podBridges ? [isNotPodBridge("in")] : []),
       equals({ kind: "fib", result: "oif", flags: ["saddr", "mark", "iif"] }, 0),
       ...deny(LAYER, config),
     ),
@@ -64,11 +66,11 @@ export function marksPlainPackets(config: DataplaneConfig, family: Family): bool
  * What comes in unencrypted, from a host that has no key yet, is judged by the way back that unencrypted packets take: the
  * kernel's check of the source looks the mark up (src_valid_mark).
  */
-export function wireguardIncomingChain(config: DataplaneConfig, family: Family): ChainState {
+export function wireguardIncomingChain(config: DataplaneConfig, topology: Topology, family: Family): ChainState {
   return chain(LAYER, CHAIN.wireguardIncoming, [
     rule(equals(meta("iifname"), "lo"), verdict(RETURN)),
     rule(equals(meta("iifname"), config.wireguardDevice[family]), verdict(RETURN)),
-    ...config.interfacePrefixes.map((prefix) => rule(inInterfaces(prefix), verdict(RETURN))),
+    ...workloadMatches("in", config, topology, family).map((match) => rule(...match, verdict(RETURN))),
     rule(setMark(config.wireguardMark)),
   ]);
 }

@@ -31,5 +31,5 @@ export function renderRuleset(
   }
   managers ??= start(settings);
   managers.completeDeferredWork();
-  return managers.allTables.map((table) => table.state());
+  return managers.allTables.filter((table) => table.isWanted).map((table) => table.state());
 }

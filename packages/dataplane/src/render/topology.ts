@@ -1,5 +1,9 @@
 /** Facts about the host and its neighbours that decide which of the fixed chains are there. */
 export interface Topology {
+  /** Pods may be attached by interfaces without the workload prefix. */
+  readonly discoveredPods: boolean;
+  /** At least one bridge carries pods. */
+  readonly podBridges: boolean;
   /** At least one host endpoint is bound to an interface. Without one, mangle and the output hooks are not needed. */
   readonly hostEndpoints: boolean;
   /** At least one workload is down by its owner's wish. */
@@ -27,6 +31,8 @@ export interface Topology {
 }
 
 export const EMPTY_TOPOLOGY: Topology = {
+  discoveredPods: false,
+  podBridges: false,
   hostEndpoints: false,
   adminDown: false,
   packetRates: false,

@@ -103,7 +103,7 @@ export class RoutesManager implements Manager {
 
   completeDeferredWork(): void {
     for (const name of this.#dirty) {
-      const owner = this.#endpoints.ownerOf(name);
+      const owner = this.#endpoints.managedOwnerOf(name);
       this.#noteBgpPeer(name, owner?.endpoint.local_bgp_peer !== undefined);
       const workload = owner?.endpoint.state === "active" ? owner : undefined;
       for (const [family, table] of this.#tables)

@@ -57,6 +57,11 @@ export class FakeRoutes implements RouteAccess {
     return [...this.#links.values()];
   }
 
+  /** The fake has a single namespace. Bridged pods are tested on the real kernel. */
+  vethPeer(): undefined {
+    return undefined;
+  }
+
   addresses(): InterfaceAddress[] {
     return [...this.#addresses];
   }

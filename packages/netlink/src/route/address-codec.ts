@@ -7,16 +7,17 @@ import { addressBytesOf, addressText, badArgument, kernelFamily, mustCidr } from
 import { addressBytes } from "@bulrush/ip";
 
 /** linux/if_addr.h */
-const IFA = { ADDRESS: 1, LOCAL: 2, FLAGS: 8, PROTO: 11 } as const;
+const IFA = { ADDRESS: 1, LOCAL: 2, FLAGS: 8, TARGET_NETNSID: 10, PROTO: 11 } as const;
 const IFA_F = { NODAD: 0x02, NOPREFIXROUTE: 0x200 } as const;
 
 /** `struct ifaddrmsg` of a dump request. */
-export function writeAddressFilter(writer: MessageWriter, family: number, device: number): void {
+export function writeAddressFilter(writer: MessageWriter, family: number, device: number, namespaceId?: number): void {
   writer.u8(family);
   writer.u8(0);
   writer.u8(0);
   writer.u8(0);
   writer.u32(device);
+  if (namespaceId !== undefined) writer.attrU32(IFA.TARGET_NETNSID, namespaceId);
 }
 
 export function writeAddress(writer: MessageWriter, address: InterfaceAddress): void {

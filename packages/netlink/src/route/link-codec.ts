@@ -1,14 +1,30 @@
+import type { AttributeReader } from "../message/attribute-reader.ts";
 import type { MessageReader } from "../message/message-reader.ts";
 import type { MessageWriter } from "../message/message-writer.ts";
 import { AF_UNSPEC, LINK_BODY_BYTES } from "./constants.ts";
-import type { Link, LinkChange, PlainLink, VethPair } from "./link.ts";
+import type { BridgeOptions, Link, LinkChange, PlainLink, VethPair } from "./link.ts";
 import { badArgument, macBytes, macText } from "./text-codec.ts";
 import type { VxlanLink } from "./vxlan.ts";
 import { decodeVxlanData, writeVxlanData } from "./vxlan-codec.ts";
 
 /** linux/if_link.h */
-const IFLA = { ADDRESS: 1, IFNAME: 3, MTU: 4, LINK: 5, MASTER: 10, LINKINFO: 18, NET_NS_FD: 28 } as const;
+const IFLA = {
+  ADDRESS: 1,
+  IFNAME: 3,
+  MTU: 4,
+  LINK: 5,
+  MASTER: 10,
+  LINKINFO: 18,
+  NET_NS_FD: 28,
+  LINK_NETNSID: 37,
+  TARGET_NETNSID: 46,
+} as const;
 const IFLA_INFO = { KIND: 1, DATA: 2 } as const;
+/** IFLA_BR_NF_CALL_IPTABLES and IFLA_BR_NF_CALL_IP6TABLES. */
+const BRIDGE_NF_CALL = [36, 37];
+/** IFLA_BR_MULTI_BOOLOPT, and its bit for BR_BOOLOPT_NO_LL_LEARN. */
+const BRIDGE_BOOLOPT = 46;
+const NO_LL_LEARN = 1;
 const VETH_INFO_PEER = 1;
 
 /** linux/if.h */
@@ -28,8 +44,9 @@ export function writeLinkBody(writer: MessageWriter, index = 0, flags = 0, chang
 }
 
 /** Body of a request about one link, by index or by name. */
-export function writeLinkSelector(writer: MessageWriter, which: number | string): void {
+export function writeLinkSelector(writer: MessageWriter, which: number | string, namespaceId?: number): void {
   writeLinkBody(writer, typeof which === "number" ? which : 0);
+  if (namespaceId !== undefined) writer.attrU32(IFLA.TARGET_NETNSID, namespaceId);
   if (typeof which === "string") writeName(writer, which);
 }
 
@@ -82,6 +99,15 @@ export function writeLinkChange(writer: MessageWriter, which: number | string, c
   writeCommon(writer, change);
   if (change.master !== undefined) writer.attrU32(IFLA.MASTER, change.master);
   if (change.namespaceFd !== undefined) writer.attrU32(IFLA.NET_NS_FD, change.namespaceFd);
+  if (change.bridge === undefined) return;
+  const info = writer.nest(IFLA.LINKINFO);
+  writer.attrString(IFLA_INFO.KIND, "bridge");
+  const data = writer.nest(IFLA_INFO.DATA);
+  for (const option of BRIDGE_NF_CALL) writer.attrU8(option, change.bridge.callsNetfilter ? 1 : 0);
+  const valueAndMask = Uint32Array.of(change.bridge.linkLocalLearning ? 0 : NO_LL_LEARN, NO_LL_LEARN);
+  writer.attrBytes(BRIDGE_BOOLOPT, new Uint8Array(valueAndMask.buffer));
+  writer.endNest(data);
+  writer.endNest(info);
 }
 
 export function decodeLink(message: MessageReader): Link {
@@ -111,6 +137,9 @@ export function decodeLink(message: MessageReader): Link {
       case IFLA.LINK:
         link.parent = attributes.i32();
         break;
+      case IFLA.LINK_NETNSID:
+        link.parentNamespaceId = attributes.i32();
+        break;
       case IFLA.MASTER:
         link.master = attributes.u32();
         break;
@@ -120,11 +149,22 @@ export function decodeLink(message: MessageReader): Link {
         while (info.next())
           if (info.type === IFLA_INFO.KIND) link.kind = info.string();
           else if (info.type === IFLA_INFO.DATA && link.kind === "vxlan") link.vxlan = decodeVxlanData(info.nested());
+          else if (info.type === IFLA_INFO.DATA && link.kind === "bridge")
+            link.bridge = decodeBridgeOptions(info.nested());
         break;
       }
     }
   }
   return link;
+}
+
+function decodeBridgeOptions(options: AttributeReader): BridgeOptions {
+  let calls = 0;
+  let linkLocalLearning = true;
+  while (options.next())
+    if (BRIDGE_NF_CALL.includes(options.type)) calls += options.u8();
+    else if (options.type === BRIDGE_BOOLOPT) linkLocalLearning = ((options.bytes()[0] ?? 0) & NO_LL_LEARN) === 0;
+  return { callsNetfilter: calls === BRIDGE_NF_CALL.length, linkLocalLearning };
 }
 
 function writeCommon(writer: MessageWriter, link: { readonly mac?: string; readonly mtu?: number }): void {

@@ -21,6 +21,25 @@ export interface Link {
   readonly vxlan?: VxlanInfo;
   /** Index of the bridge or bond that it is part of. */
   readonly master?: number;
+  /** ID of the network namespace that holds `parent`, if that is another namespace (IFLA_LINK_NETNSID). */
+  readonly parentNamespaceId?: number;
+  /** Only for kind "bridge". */
+  readonly bridge?: BridgeOptions;
+}
+
+/** The options of a Linux bridge that affect packet filtering. */
+export interface BridgeOptions {
+  /** Bridged packets pass the IP hooks regardless of the sysctls (`nf_call_iptables` and `nf_call_ip6tables`). */
+  readonly callsNetfilter: boolean;
+  /** MAC addresses are learned from LLDP and other link-local frames, which no bridge hook sees first. */
+  readonly linkLocalLearning: boolean;
+}
+
+/** The other end of a veth pair. A process with NET_ADMIN in that namespace controls these values. */
+export interface VethPeer {
+  readonly mac: string;
+  /** Canonical IP addresses without a prefix length. */
+  readonly addresses: readonly string[];
 }
 
 /** A veth pair to make. Addresses of the hardware kind are the kernel's choice where they are not given. */
@@ -56,6 +75,8 @@ export interface LinkChange {
   readonly name?: string;
   /** Moves the device to this namespace (an open file descriptor). It arrives down. */
   readonly namespaceFd?: number;
+  /** Only for kind "bridge". */
+  readonly bridge?: BridgeOptions;
   /** Index of the bridge to join; 0 leaves it. */
   readonly master?: number;
 }

@@ -7,7 +7,7 @@ import { NetlinkSocket, type NetlinkSocketOptions } from "../socket/netlink-sock
 import type { InterfaceAddress } from "./address.ts";
 import { decodeAddress, writeAddressFilter } from "./address-codec.ts";
 import { AF_BRIDGE, AF_UNSPEC, RTM } from "./constants.ts";
-import type { Link } from "./link.ts";
+import type { Link, VethPeer } from "./link.ts";
 import { decodeLink, writeLinkBody, writeLinkSelector } from "./link-codec.ts";
 import type { Neighbour } from "./neighbour.ts";
 import { decodeNeighbour, writeNeighbourFilter } from "./neighbour-codec.ts";
@@ -39,14 +39,14 @@ export function openRouteConnection(options: Pick<NetlinkSocketOptions, "namespa
     return socket.dump("List links", RTM.GETLINK, (writer) => writeLinkBody(writer), decodeLink);
   }
 
-  function link(which: number | string): Link | undefined {
+  function getLink(which: number | string, namespaceId?: number): Link | undefined {
     let found: Link | undefined;
     try {
       socket.request(
         "Get link",
         RTM.GETLINK,
         0,
-        (writer) => writeLinkSelector(writer, which),
+        (writer) => writeLinkSelector(writer, which, namespaceId),
         (message) => {
           if (message.type === RTM.NEWLINK) found = decodeLink(message);
         },
@@ -56,6 +56,25 @@ export function openRouteConnection(options: Pick<NetlinkSocketOptions, "namespa
       throw error;
     }
     return found;
+  }
+
+  function vethPeer({ parent, parentNamespaceId }: Link): VethPeer | undefined {
+    if (parent === undefined || parentNamespaceId === undefined) return undefined;
+    try {
+      const mac = getLink(parent, parentNamespaceId)?.mac;
+      if (mac === undefined) return undefined;
+      const found = socket.dump(
+        "List addresses of veth peer",
+        RTM.GETADDR,
+        (writer) => writeAddressFilter(writer, AF_UNSPEC, parent, parentNamespaceId),
+        (message) => (message.type === RTM.NEWADDR ? decodeAddress(message) : undefined),
+      );
+      return { mac, addresses: found.map(({ address }) => address.slice(0, address.indexOf("/"))) };
+    } catch (error) {
+      // The kernel returns EINVAL for the ID of a deleted namespace.
+      if (hasErrno(error, "EINVAL", "ENODEV")) return undefined;
+      throw error;
+    }
   }
 
   function addresses(filter: { readonly device?: number; readonly family?: 4 | 6 } = {}): InterfaceAddress[] {
@@ -205,7 +224,8 @@ export function openRouteConnection(options: Pick<NetlinkSocketOptions, "namespa
 
   return {
     links,
-    link,
+    link: (which) => getLink(which),
+    vethPeer,
     addresses,
     routes,
     neighbours,

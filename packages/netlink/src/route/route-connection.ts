@@ -1,6 +1,6 @@
 import type { NetlinkError } from "../errors.ts";
 import type { InterfaceAddress } from "./address.ts";
-import type { Link } from "./link.ts";
+import type { Link, VethPeer } from "./link.ts";
 import type { Neighbour } from "./neighbour.ts";
 import type { RouteOperation } from "./operation.ts";
 import type { Filter, Qdisc } from "../tc/qdisc.ts";
@@ -27,6 +27,11 @@ export interface RouteConnection {
   links(): Link[];
   /** The link of this name or index, or `undefined` when there is none. */
   link(which: number | string): Link | undefined;
+  /**
+   * Reads the other end of a veth from its network namespace, without entering it. Requires NET_ADMIN and Linux 4.20.
+   * Returns `undefined` if the peer is in this namespace or no longer exists.
+   */
+  vethPeer(link: Link): VethPeer | undefined;
   addresses(filter?: { readonly device?: number; readonly family?: 4 | 6 }): InterfaceAddress[];
   /** Default table: 254 (main); `"all"` for every table. */
   routes(filter?: {

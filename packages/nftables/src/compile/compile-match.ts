@@ -93,6 +93,7 @@ function compileValue(builder: RuleBuilder, left: Single, value: string | number
     const data = shape.encode(value);
     compare(builder, data, negated);
     if (!negated) remember(builder, left, data[0] ?? 0);
+    if (!negated && left.kind === "payload" && left.field === "ether type") builder.etherType = value;
     return;
   }
   const number = Number(value);

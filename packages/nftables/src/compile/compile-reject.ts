@@ -30,6 +30,7 @@ export function rejectExpression(
     case "inet":
       return { name: "reject", type: "icmpx", code: ICMPX[reason] };
     case "arp":
-      throw invalid("reject in a table of family arp:", reason);
+    case "bridge":
+      throw invalid(`reject in a table of family ${builder.family}:`, reason);
   }
 }

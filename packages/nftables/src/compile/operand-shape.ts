@@ -56,6 +56,12 @@ function address(family: 4 | 6): (value: Literal) => Uint8Array {
   };
 }
 
+function macAddress(value: Literal): Uint8Array {
+  const text = String(value);
+  if (!/^[0-9a-f]{2}(:[0-9a-f]{2}){5}$/.test(text)) throw invalid("MAC address", value);
+  return Uint8Array.from(text.split(":"), (byte) => Number.parseInt(byte, 16));
+}
+
 function interfaceName(value: Literal): Uint8Array {
   const bytes = ifnameBytes(String(value));
   if (bytes === undefined) throw invalid("interface name", value);
@@ -69,7 +75,7 @@ function protocol(value: Literal): Uint8Array {
 }
 
 function payload(
-  base: "network" | "transport",
+  base: "link" | "network" | "transport",
   offset: number,
   bytes: number,
   datatype: number,
@@ -89,6 +95,10 @@ const ICMP = 1;
 const ICMPV6 = 58;
 
 const PAYLOADS: Readonly<Record<PayloadField, OperandShape>> = {
+  "ether saddr": payload("link", 6, 6, DATATYPE.ether_addr, { encode: macAddress }),
+  "ether type": payload("link", 12, 2, DATATYPE.ether_type, {
+    encode: named("EtherType", { ip: 0x0800, arp: 0x0806, ip6: 0x86dd }, 2, "big"),
+  }),
   "ip saddr": payload("network", 12, 4, DATATYPE.ipv4_addr, { encode: address(4), network: 4 }),
   "ip daddr": payload("network", 16, 4, DATATYPE.ipv4_addr, { encode: address(4), network: 4 }),
   "ip6 saddr": payload("network", 8, 16, DATATYPE.ipv6_addr, { encode: address(6), network: 6 }),
@@ -98,6 +108,7 @@ const PAYLOADS: Readonly<Record<PayloadField, OperandShape>> = {
   "icmp type": payload("transport", 0, 1, DATATYPE.icmp_type, { transport: ICMP }),
   "icmpv6 type": payload("transport", 0, 1, DATATYPE.icmpv6_type, { transport: ICMPV6 }),
   "icmp type-code": payload("transport", 0, 2, DATATYPE.integer),
+  "icmpv6 taddr": payload("transport", 8, 16, DATATYPE.integer, { encode: address(6) }),
   "ip dscp": payload("network", 1, 1, DATATYPE.dscp, { network: 4, field: { mask: Uint8Array.of(0xfc), shift: 2 } }),
   "ip6 dscp": payload("network", 0, 2, DATATYPE.dscp, {
     network: 6,

@@ -3,7 +3,7 @@ import type { Expression } from "../expression/expression.ts";
 import { META_KEY } from "../expression/meta.ts";
 import { invalid } from "../invalid.ts";
 import type { TableFamily } from "../state.ts";
-import type { Operand } from "../statement.ts";
+import type { Literal, Operand } from "../statement.ts";
 import { REG_1, registerAt } from "../wire/register.ts";
 import type { AnonymousSet } from "./anonymous-set.ts";
 import { type OperandShape, operandParts, operandShape } from "./operand-shape.ts";
@@ -15,6 +15,7 @@ export interface RuleBuilder {
   readonly sets: AnonymousSet[];
   l4proto: number | undefined;
   nfproto: number | undefined;
+  etherType?: Literal;
 }
 
 /**
@@ -49,6 +50,9 @@ function requireNetwork(builder: RuleBuilder, network: 4 | 6): void {
     if (builder.nfproto !== undefined) throw invalid("match of another network protocol than the rule's", network);
     matchMeta(builder, META_KEY.nfproto, wanted);
     builder.nfproto = wanted;
+  } else if (builder.family === "bridge") {
+    if (builder.etherType !== (network === 4 ? "ip" : "ip6"))
+      throw invalid("match in a bridge table without a preceding ether type match: IP version", network);
   } else if ((builder.family === "ip" ? 4 : builder.family === "ip6" ? 6 : 0) !== network)
     throw invalid(`match in a table of family ${builder.family}: IP version`, network);
 }

@@ -11,6 +11,7 @@ const cache: Readonly<Record<TableFamily, WeakMap<RuleState, string>>> = {
   ip6: new WeakMap(),
   inet: new WeakMap(),
   arp: new WeakMap(),
+  bridge: new WeakMap(),
 };
 
 /**

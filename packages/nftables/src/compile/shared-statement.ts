@@ -42,7 +42,7 @@ export function sharedForms(statement: Statement): SharedForms | undefined {
  * the rule has matched so far.
  */
 export function areIndependent(statements: readonly Statement[], family: TableFamily): boolean {
-  if (family === "inet") return false;
+  if (family === "inet" || family === "bridge") return false;
   for (const statement of statements) if (!isIndependent(statement)) return false;
   return true;
 }

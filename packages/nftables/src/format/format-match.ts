@@ -29,6 +29,7 @@ const CT_BITS = {
 export function formatOperand(operand: Operand): string {
   switch (operand.kind) {
     case "payload":
+      if (operand.field === "icmpv6 taddr") return "@th,64,128";
       return operand.field === "icmp type-code" ? "@th,0,16" : operand.field;
     case "meta":
       return operand.key === "iifname" || operand.key === "oifname" ? operand.key : `meta ${operand.key}`;

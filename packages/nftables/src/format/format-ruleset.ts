@@ -88,6 +88,8 @@ const PRIORITIES: readonly NamedPriority[] = [
 ];
 
 function priorityText(base: BaseChain, family: TableFamily): string {
+  // The same names stand for different numbers in the bridge family.
+  if (family === "bridge") return String(base.priority);
   const known = family === "arp" ? PRIORITIES.filter(({ name }) => name === "filter") : PRIORITIES;
   for (const { name, value, hook } of known) {
     const offset = base.priority - value;

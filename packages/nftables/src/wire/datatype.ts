@@ -7,6 +7,8 @@ export const DATATYPE = {
   integer: 4,
   ipv4_addr: 7,
   ipv6_addr: 8,
+  ether_addr: 9,
+  ether_type: 10,
   arp_op: 11,
   inet_proto: 12,
   inet_service: 13,

@@ -1,0 +1,220 @@
+import assert from "node:assert/strict";
+import { after, before, describe, test } from "node:test";
+import type { ToDataplane } from "@bulrush/proto";
+import { CniLab, POD_CIDRS, podAddresses, SKIP_WITHOUT_CNI } from "./cni-lab.ts";
+import { type KernelDataplane, startKernelDataplane, until } from "./kernel-dataplane.ts";
+import { IN_SYNC, profile, rule, workload, workloadRemove } from "./messages.ts";
+
+const SETTINGS = { FelixHostname: "node", DefaultEndpointToHostAction: "ACCEPT" };
+const ALLOW = [rule("allow")];
+
+/** The Node and the profiles that {@link cniPod} refers to. */
+const BASE: readonly ToDataplane[] = [
+  {
+    msg: "HostMetadataUpdate",
+    hostname: "node",
+    ipv4_addr: "192.168.7.1/24",
+    ipv6_addr: "",
+    asnumber: "",
+    labels: new Map(),
+    pod_cidrs: POD_CIDRS,
+  },
+  profile("open", ALLOW, ALLOW),
+  profile("isolated", [], []),
+  profile("from-2", [rule("allow", { src_net: ["10.65.0.2/32", "fd65::2/128"] })], ALLOW),
+];
+
+/** Returns the endpoint of the pod with this host number. Its interface name matches no interface. */
+export function cniPod(name: string, host: number, profileId: "open" | "isolated" | "from-2"): ToDataplane {
+  const [ipv4, ipv6] = podAddresses(host);
+  return workload(name, { ipv4_nets: [`${ipv4}/32`], ipv6_nets: [`${ipv6}/128`], profile_ids: [profileId] });
+}
+
+/** Starts a dataplane and waits until the messages are in the kernel. */
+export async function startCniDataplane(...messages: readonly ToDataplane[]): Promise<KernelDataplane> {
+  const dataplane = startKernelDataplane(SETTINGS);
+  await dataplane.send(...BASE, ...messages, IN_SYNC);
+  return dataplane;
+}
+
+/** A source namespace (`undefined`: the host) and a destination host number or list of addresses. */
+type Path = readonly [from: string | undefined, to: number | readonly string[]];
+
+/** Asserts which TCP connections to port 80 succeed, in both families. */
+export async function assertPaths(
+  lab: CniLab,
+  paths: { open?: readonly Path[]; closed?: readonly Path[] },
+): Promise<void> {
+  const check = (expected: string, some: readonly Path[] = []): Promise<void>[] =>
+    some.flatMap(([from, to]) =>
+      (typeof to === "number" ? podAddresses(to) : to).map(async (address) => {
+        assert.equal(
+          await lab.connect(from, address, 80),
+          expected,
+          `${from ?? "host"} -> ${address}: not ${expected}`,
+        );
+      }),
+    );
+  await Promise.all(check("connected", paths.open));
+  await Promise.all(check("silence", paths.closed));
+}
+
+const OUTSIDE = ["192.168.7.2", "fd07::2"];
+const SERVICE = ["10.96.0.1", "fd96::1"];
+
+/** Registers the behavior that must hold with every CNI plugin. The tests share one node and run in order. */
+export function cniSuite(plugin: "ptp" | "bridge"): void {
+  void describe(`pods attached by the ${plugin} plugin`, { skip: SKIP_WITHOUT_CNI }, () => {
+    let lab: CniLab;
+    let dataplane: KernelDataplane;
+    const pods = [cniPod("a", 2, "open"), cniPod("b", 3, "open"), cniPod("server", 4, "from-2")];
+    const routes = (): string => lab.run("ip route") + lab.run("ip -6 route");
+
+    before(async () => {
+      lab = new CniLab();
+      lab.run("sysctl -qw net.bridge.bridge-nf-call-iptables=0 net.bridge.bridge-nf-call-ip6tables=0");
+      // The rules precede the first pod and its bridge, as after a reboot.
+      await (await startCniDataplane()).stop();
+      for (const [i, name] of ["a", "b", "server"].entries()) lab.attach(plugin, name, i + 2);
+      await Promise.all(["a", "server", "ext", undefined].map((name) => lab.serve(name, 80)));
+      // A Service for the server, translated as kube-proxy does it.
+      lab.nft(`table inet proxy {
+        chain pre { type nat hook prerouting priority dstnat
+          ip daddr 10.96.0.1 dnat ip to 10.65.0.4; ip6 daddr fd96::1 dnat ip6 to fd65::4; }
+        chain post { type nat hook postrouting priority srcnat
+          ip saddr 10.65.0.4 ip daddr 10.65.0.4 masquerade; ip6 saddr fd65::4 ip6 daddr fd65::4 masquerade; }
+      }`);
+    });
+    after(async () => {
+      lab.close();
+      await dataplane.stop();
+    });
+
+    void test("closes pods that start while the agent is not running", async () => {
+      await assertPaths(lab, {
+        closed: [
+          ["ext", 4],
+          ["a", OUTSIDE],
+          ["a", 1],
+        ],
+      });
+    });
+
+    void test("enforces ingress policy by pod address and through a Service, and keeps the plugin's routes", async () => {
+      const original = routes();
+      dataplane = await startCniDataplane(...pods);
+      await assertPaths(lab, {
+        open: [
+          ["a", 4],
+          ["a", SERVICE],
+          ["b", 2],
+          ["ext", 2],
+          ["a", OUTSIDE],
+          ["a", 1],
+        ],
+        closed: [
+          ["b", 4],
+          ["b", SERVICE],
+          ["ext", 4],
+        ],
+      });
+      assert.deepEqual(dataplane.status()?.protection, { workloads: 3, problems: [] });
+      assert.equal(routes(), original);
+    });
+
+    void test("allows only kubelet probes and hairpin traffic for an isolated pod", async () => {
+      await dataplane.send(cniPod("server", 4, "isolated"));
+      await assertPaths(lab, {
+        open: [
+          [undefined, 4],
+          ["server", SERVICE],
+        ],
+        closed: [
+          ["a", 4],
+          ["server", 2],
+          ["server", OUTSIDE],
+          ["server", 1],
+        ],
+      });
+      await dataplane.send(...pods);
+    });
+
+    void test("writes nothing and keeps connections when the agent restarts", async () => {
+      const echo = await lab.openConnection("a", "10.96.0.1", 80);
+      const generation = dataplane.kernel.nft.generation();
+      await dataplane.stop();
+      dataplane = await startCniDataplane(...pods);
+      assert.equal(dataplane.kernel.nft.generation(), generation);
+      assert.equal(await echo("alive"), "alive");
+    });
+
+    void test("closes a pod until its endpoint arrives, and after it is removed", async () => {
+      lab.attach(plugin, "new", 5);
+      await lab.serve("new", 80);
+      const paths: Path[] = [
+        ["a", 5],
+        ["ext", 5],
+        ["new", 2],
+        ["new", OUTSIDE],
+      ];
+      await assertPaths(lab, { closed: paths });
+      await dataplane.send(cniPod("new", 5, "open"));
+      await assertPaths(lab, { open: paths });
+      await dataplane.send(workloadRemove("new"));
+      await assertPaths(lab, { closed: paths });
+    });
+
+    void test("does not filter a Docker container", async () => {
+      for (const command of [
+        "link add docker0 up type bridge",
+        "addr add 172.17.0.1/16 dev docker0",
+        "netns add container",
+        "link add veth1234567 master docker0 up type veth peer name eth0 netns container",
+        "-n container addr add 172.17.0.2/16 dev eth0",
+        "-n container link set eth0 up",
+        "-n container route add default via 172.17.0.1",
+        "-n ext route add 172.17.0.0/16 via 192.168.7.1",
+      ])
+        lab.run(`ip ${command}`);
+      await until("the bridge forwards", () => lab.run("ip link show docker0").includes("state UP"));
+      await assertPaths(lab, {
+        open: [["container", ["192.168.7.2", "172.17.0.1", "10.65.0.2"]]],
+        closed: [["container", ["10.65.0.4"]]],
+      });
+      assert.match(lab.run("ip -d link show docker0"), /nf_call_iptables 0/);
+    });
+
+    void test("does not pass a deleted pod's policy or connections to the next pod with its address", async () => {
+      const server = await lab.openDatagrams("server", "10.65.0.4", 53);
+      const first = await lab.openDatagrams("a", "10.65.0.2", 5000);
+      first.send("10.65.0.4", 53, "query");
+      assert.equal(await server.receive(), "query");
+      server.send("10.65.0.2", 5000, "reply");
+      assert.equal(await first.receive(), "reply");
+
+      lab.detach("a");
+      await until("the pod is no longer counted", () => dataplane.status()?.protection.workloads === 2);
+      lab.attach(plugin, "next", 2);
+      await until("the new veth is seen", () => dataplane.status()?.protection.workloads === 3);
+      await assertPaths(lab, { closed: [["next", 4]] });
+
+      await dataplane.send(cniPod("next", 2, "isolated"));
+      const second = await lab.openDatagrams("next", "10.65.0.2", 5000);
+      second.send("10.65.0.4", 53, "inherited");
+      assert.equal(await server.receive(), "");
+      await dataplane.send(cniPod("next", 2, "open"));
+      await assertPaths(lab, { open: [["next", 4]] });
+      assert.deepEqual(dataplane.status()?.protection, { workloads: 3, problems: [] });
+    });
+
+    void test("reports a macvlan pod as unprotected", async () => {
+      lab.attach("macvlan", "direct", 9);
+      await dataplane.send(cniPod("direct", 9, "isolated"));
+      const problems = dataplane.status()?.protection.problems ?? [];
+      assert.deepEqual(
+        problems.map(({ kind, subject }) => [kind, subject]),
+        [["UnprotectedPod", "default/direct"]],
+      );
+    });
+  });
+}
