@@ -1,5 +1,3 @@
-import { execFileSync } from "node:child_process";
-import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { must } from "@bulrush/base";
 import { convertResources } from "@bulrush/datastore";
@@ -7,101 +5,82 @@ import { formatAddress, parseAddress } from "@bulrush/ip";
 import type { Resource, Update } from "@bulrush/model";
 import { openRouteConnection } from "@bulrush/netlink";
 import type { ServerAddress, TLSMaterial } from "@bulrush/sync-client";
-import { buildKustomization } from "../deploy/kustomize.ts";
-import { asObject, DEPLOY, parseYaml } from "../deploy/manifest.ts";
-import { KUSTOMIZE } from "../deploy/variants.ts";
-import { find, onlyContainer, type PodTemplate, templateOf } from "../deploy/workload.ts";
-import type { KubeAdmin, KubeObject } from "../kube/kube-admin.ts";
+import type { KubeAdmin } from "../kube/kube-admin.ts";
+import { writeKubeconfig } from "../kube/kube-files.ts";
+import { ShippedRole } from "../kube-driver/shipped-role.ts";
+import { CLIENT_NAME, SERVER_NAME, SYNC_PORT } from "../lab/cluster.ts";
 import { KubernetesStore, putObject } from "../lab/kubernetes-store.ts";
 import { LabNetwork } from "../lab/network.ts";
 import { type LabPlan, planLab } from "../lab/plan.ts";
 import { Prober } from "../lab/prober.ts";
 import { Program } from "../lab/program.ts";
-import { Kubelet, type KubeNode, type RunningPod } from "./kubelet.ts";
+import { type ClusterTls, issueClusterTls } from "./cluster-tls.ts";
+import { type ClusterNode, type NodeProcess, stopGracefully, whyNotReady } from "./node-process.ts";
 import type { PortForward } from "./port-forward.ts";
-import { SYNC_PORT, TyphaView, writeAgentTls } from "./typha-view.ts";
+import { TyphaView } from "./typha-view.ts";
 
-/** The address of the Service `kubernetes`: that of the fabric's loopback device here. */
-const SERVICE_ADDRESS = "10.96.0.1";
+/** The API server's address, assigned to the fabric's loopback device. */
+const API_ADDRESS = "10.96.0.1";
 const WAIT_MS = 300_000;
 const LOOK_AGAIN_MS = 10_000;
 const DIRECTORY = "/run/bulrush-cluster";
+const KUBECONFIG = join(DIRECTORY, "kubeconfig");
+const SERVICE = { name: "calico-typha", namespace: "kube-system" } as const;
+const SERVICE_PORTS = [{ name: "calico-typha", port: SYNC_PORT, protocol: "TCP" }] as const;
+const HEALTH_PORTS = { "bulrush-typha": 9098, "bulrush-agent": 9099 } as const;
 
-export interface ClusterOptions {
-  readonly nodes: readonly string[];
-  readonly typhas: number;
-  /** More for Node's command line, by what runs. */
-  readonly nodeArgs?: readonly string[];
-}
+type Env = Readonly<Record<string, string>>;
 
 /**
- * A cluster on a real API server, run from the shipped manifests. The lab is what else a cluster has: the controllers of
- * Deployments, DaemonSets and EndpointSlices, a kubelet, a CNI plugin.
+ * Typhas and agents as plain processes on the lab's hosts, against a real API server. The chart, images and probes are
+ * covered by the real-cluster scenario.
  *
  * ```
- *   kube-apiserver + etcd (fabric, 10.96.0.1) <── applied: deploy/kustomize/base, Secrets of make-secrets.sh
- *      ^        ^         ^                   <── written: pods, policies (sync), EndpointSlices of ready Typhas
- *      │ watch  │ slices  │ admin
- *   Typha    agent        Follower + clients view: is it in every kernel?
- *   (pods on the network of host-a, host-b, host-c: read-only root, capabilities, probes as the manifests say)
+ *   kube-apiserver + etcd <── the test writes Nodes, pods, policies and Typha's EndpointSlice
+ *      ^ watch      ^ discovery
+ *    Typha <─mTLS─ agent ──> kernel of its host
+ *      ^── TyphaView: which sequence has each agent applied?
  * ```
  */
 export class ClusterWorld {
   readonly network: LabNetwork;
   readonly prober: Prober = new Prober();
   readonly store: KubernetesStore;
-  readonly #options: ClusterOptions;
-  #objects: readonly KubeObject[];
-  readonly #kubelet: Kubelet;
-  readonly #nodes: readonly KubeNode[];
-  /** By the pod's name. */
-  readonly #typhas = new Map<string, { readonly pod: RunningPod; readonly view: TyphaView }>();
-  /** By the node's name. */
-  readonly #agents = new Map<string, RunningPod>();
+  /** The files that all running processes read. */
+  readonly tls: ClusterTls;
+  readonly #nodes: readonly ClusterNode[];
+  readonly #typhas = new Map<NodeProcess, TyphaView>();
+  /** By node name. */
+  readonly #agents = new Map<string, NodeProcess>();
   #plan: LabPlan = { hosts: [], pods: [], aside: [] };
   #serial = 0;
-  #slices: Promise<void> = Promise.resolve();
-  #isStopping = false;
 
-  private constructor(parts: {
-    readonly options: ClusterOptions;
-    readonly network: LabNetwork;
-    readonly store: KubernetesStore;
-    readonly objects: readonly KubeObject[];
-    readonly kubelet: Kubelet;
-    readonly nodes: readonly KubeNode[];
-  }) {
-    this.#options = parts.options;
-    this.network = parts.network;
-    this.store = parts.store;
-    this.#objects = parts.objects;
-    this.#kubelet = parts.kubelet;
-    this.#nodes = parts.nodes;
+  private constructor(network: LabNetwork, store: KubernetesStore, tls: ClusterTls, nodes: readonly string[]) {
+    this.network = network;
+    this.store = store;
+    this.tls = tls;
+    this.#nodes = nodes.map((name, i) => {
+      const address = must(parseAddress(`192.0.2.${i + 1}`), "an address");
+      const { namespace } = network.addHost({ name, addresses: [address] });
+      return { name, address: formatAddress(address), network: namespace };
+    });
   }
 
-  /** The API server with everything applied; no pod runs yet. Inside a lab only. */
-  static async create(options: ClusterOptions): Promise<ClusterWorld> {
+  /** Starts the API server and creates the named nodes, without Typhas or agents. Must run inside a lab. */
+  static async create(nodes: readonly string[]): Promise<ClusterWorld> {
     const network = new LabNetwork();
     const routes = openRouteConnection();
     const device = must(routes.link("lo"), "a loopback device").index;
-    routes.write({ kind: "replace-address", address: { device, address: `${SERVICE_ADDRESS}/32` } });
+    routes.write({ kind: "replace-address", address: { device, address: `${API_ADDRESS}/32` } });
     routes.close();
     const store = await KubernetesStore.start({ extraArgs: ["--bind-address=0.0.0.0"] });
-    const { admin, files, port, kubeconfig } = store.server;
-    const objects = buildKustomization(join(KUSTOMIZE, "base"));
-    await admin.apply({ apiVersion: "v1", kind: "Namespace", metadata: { name: "kube-system" } });
-    for (const object of [...objects, ...makeSecrets()]) await admin.apply(object);
-    await initialise(kubeconfig);
-    const nodes = options.nodes.map((name, i): KubeNode => {
-      const address = must(parseAddress(`192.0.2.${i + 1}`), "an address");
-      const { namespace } = network.addHost({ name, addresses: [address] });
-      const directory = join(DIRECTORY, name);
-      mkdirSync(directory, { recursive: true });
-      return { name, address: formatAddress(address), network: namespace, directory };
-    });
-    const kubelet = new Kubelet({ admin, service: { host: SERVICE_ADDRESS, port, caPem: files.caPem } });
-    const world = new ClusterWorld({ options, network, store, objects, kubelet, nodes });
-    void world.#controlSlices();
+    const world = new ClusterWorld(network, store, await issueClusterTls(DIRECTORY), nodes);
+    const { admin, files, port } = store.server;
+    const { token } = await ShippedRole.install(admin);
+    writeKubeconfig(KUBECONFIG, `https://${API_ADDRESS}:${port}`, files.caPem, token);
+    await admin.apply({ apiVersion: "v1", kind: "Namespace", metadata: { name: SERVICE.namespace } });
+    await admin.apply({ apiVersion: "v1", kind: "Service", metadata: SERVICE, spec: { ports: SERVICE_PORTS } });
+    await world.write([]);
     return world;
   }
 
@@ -113,11 +92,11 @@ export class ClusterWorld {
     return this.#plan;
   }
 
-  get typhas(): readonly RunningPod[] {
-    return [...this.#typhas.values()].map(({ pod }) => pod);
+  get typhas(): readonly NodeProcess[] {
+    return [...this.#typhas.keys()];
   }
 
-  get agents(): readonly RunningPod[] {
+  get agents(): readonly NodeProcess[] {
     return [...this.#agents.values()];
   }
 
@@ -131,51 +110,29 @@ export class ClusterWorld {
     }));
   }
 
-  /** One more pod of the Deployment, on the node that has the fewest. Not waited for. */
-  async startTypha(nodeArgs: readonly string[] = this.#options.nodeArgs ?? []): Promise<RunningPod> {
-    const load = (node: KubeNode): number => this.typhas.filter((pod) => pod.node === node).length;
-    const node = must(this.#nodes.toSorted((a, b) => load(a) - load(b))[0], "a node");
-    const pod = await this.#run(find(this.#objects, "Deployment", "calico-typha"), node, nodeArgs);
-    const client = this.#objects.find(({ kind }) => kind === "DaemonSet");
-    const view = await TyphaView.open(this.admin, must(client, "the DaemonSet"), pod);
-    this.#typhas.set(pod.name, { pod, view });
-    return pod;
+  /** Starts the Typhas and one agent per node with additional environment variables, and waits until all are ready. */
+  async start(typhas: number, env: Env = {}): Promise<void> {
+    await this.#addTyphas(typhas, env);
+    for (const node of this.#nodes) this.#startAgent(node, env);
+    await this.#waitUntilReady(this.agents);
   }
 
-  /** The pod of the DaemonSet on a node. Not waited for. */
-  async startAgent(node: string, nodeArgs: readonly string[] = this.#options.nodeArgs ?? []): Promise<RunningPod> {
-    const found = must(
-      this.#nodes.find(({ name }) => name === node),
-      `the node ${node}`,
-    );
-    const pod = await this.#run(find(this.#objects, "DaemonSet", "bulrush-agent"), found, nodeArgs);
-    this.#agents.set(node, pod);
-    return pod;
+  /** Replaces the Typhas one at a time. Each new one is ready before an old one is drained. Needs a node without Typha. */
+  async rollTyphas(env: Env = {}): Promise<void> {
+    for (const [old, view] of [...this.#typhas]) {
+      await this.#addTyphas(1, env);
+      this.#typhas.delete(old);
+      await this.#publishEndpoints();
+      await stopGracefully(old).finally(() => view.close());
+    }
   }
 
-  /** All pods that the manifests and the options ask for, and waits until they are ready. */
-  async startAll(): Promise<void> {
-    for (let i = this.#typhas.size; i < this.#options.typhas; i++) await this.startTypha();
-    for (const { name } of this.#nodes) await this.startAgent(name);
-    await this.ready();
-  }
-
-  /** As a deleted pod ends: its endpoint first, then the process. */
-  async stopTypha(pod: RunningPod): Promise<void> {
-    const { view } = must(this.#typhas.get(pod.name), "a Typha");
-    this.#typhas.delete(pod.name);
-    await this.#writeSlice();
-    const code = await pod.stop();
-    await view.close();
-    if (code !== 0) throw new Error(`${pod.name} ended with ${code}\n${pod.process.logTail()}`);
-  }
-
-  /** Waits until every pod is ready. */
-  async ready(): Promise<void> {
-    await this.until("every pod is ready", () => {
-      const late = [...this.typhas, ...this.agents].find((pod) => !pod.isReady);
-      return late === undefined ? undefined : `${late.name}: ${late.readyText}\n${late.process.logTail(5)}`;
-    });
+  /** Replaces the agents one at a time. */
+  async rollAgents(env: Env = {}): Promise<void> {
+    for (const old of this.agents) {
+      await stopGracefully(old);
+      await this.#waitUntilReady([this.#startAgent(old.node, env)]);
+    }
   }
 
   /**
@@ -201,31 +158,18 @@ export class ClusterWorld {
 
   /** With the certificate of an agent. */
   async clientTls(): Promise<TLSMaterial> {
-    const [typha] = this.#typhas.values();
-    return must(typha, "a Typha").view.tls();
+    const [view] = this.#typhas.values();
+    return must(view, "a Typha").tls();
   }
 
   /** As `kubectl port-forward` for a Typha's admin API. The caller closes it. */
-  forward(pod: RunningPod): Promise<PortForward> {
-    return must(this.#typhas.get(pod.name), "a Typha").view.forward();
-  }
-
-  /** As `kubectl set env`: pods that are started from now on have it. */
-  async setEnv(kind: "Deployment" | "DaemonSet", env: Readonly<Record<string, string>>): Promise<void> {
-    this.#objects = this.#objects.map((object) => (object.kind === kind ? withEnv(object, env) : object));
-    for (const object of this.#objects) if (object.kind === kind) await this.admin.apply(object);
-  }
-
-  /** Every pod's volumes, and what the lab's own clients show, follow their Secrets and ConfigMaps. */
-  async refreshVolumes(): Promise<void> {
-    for (const pod of [...this.typhas, ...this.agents]) await pod.refreshVolumes();
-    for (const { namespace, node } of this.typhas)
-      await writeAgentTls(this.admin, namespace, join(node.directory, "follower"));
+  forward(typha: NodeProcess): Promise<PortForward> {
+    return must(this.#typhas.get(typha), "a Typha").forward();
   }
 
   /** What a Typha's admin API answers. */
-  async askTypha(pod: RunningPod, path: string): Promise<unknown> {
-    return must(this.#typhas.get(pod.name), "a Typha").view.ask(path);
+  async askTypha(typha: NodeProcess, path: string): Promise<unknown> {
+    return must(this.#typhas.get(typha), "a Typha").ask(path);
   }
 
   /** The KVs that the API server's present contents stand for. */
@@ -241,7 +185,7 @@ export class ClusterWorld {
     let reached: readonly { readonly view: TyphaView; readonly sequence: number }[] = [];
     await this.until("every Typha has it", async () => {
       const updates = await this.#updates();
-      const views = [...this.#typhas.values()].map(({ view }) => view);
+      const views = [...this.#typhas.values()];
       const looks = views.map(async (view) => ({ view, sequence: await view.reaches(updates, LOOK_AGAIN_MS) }));
       // All of them end before the next look begins.
       await Promise.allSettled(looks);
@@ -270,39 +214,87 @@ export class ClusterWorld {
     this.network.removePod(name);
   }
 
-  /** Waits while `holds` gives a reason why not yet. */
+  /** Polls until `holds` returns undefined instead of a reason. Fails at once if a Typha or an agent has exited. */
   async until(what: string, holds: () => string | undefined | Promise<string | undefined>): Promise<void> {
     for (const endMs = performance.now() + WAIT_MS; ; ) {
+      const exited = [...this.typhas, ...this.agents].find(({ program }) => !program.isRunning);
+      if (exited !== undefined) throw new Error(`${exited.name} exited unexpectedly\n${exited.program.logTail()}`);
       const why = await Promise.resolve()
         .then(holds)
         .catch((error: unknown) => (error as Error).message);
       if (why === undefined) return;
       if (performance.now() > endMs)
         throw new Error(`${this.logs()}\nNot so after ${WAIT_MS / 1000} s: ${what}: ${why}`);
-      await new Promise((resolve) => setTimeout(resolve, 10));
+      await new Promise((resolve) => setTimeout(resolve, 50));
     }
   }
 
   logs(): string {
-    return [...this.typhas, ...this.agents].map((pod) => `--- ${pod.name}\n${pod.process.logTail(8)}`).join("\n");
+    return [...this.typhas, ...this.agents].map(({ name, program }) => `--- ${name}\n${program.logTail(8)}`).join("\n");
   }
 
   async stop(): Promise<void> {
-    this.#isStopping = true;
-    await Promise.all([...this.#typhas.values()].map(({ view }) => view.close()));
-    for (const pod of [...this.agents, ...this.typhas]) pod.process.kill("SIGKILL");
-    await Promise.all([...this.agents, ...this.typhas].map((pod) => pod.stop()));
+    await Promise.all([...this.#typhas.values()].map((view) => view.close()));
+    await Promise.all([...this.agents, ...this.typhas].map(({ program }) => program.stop("SIGKILL")));
     this.prober.close();
     this.network.close();
-    await this.#slices.catch(() => undefined);
     await this.store.stop();
   }
 
-  async #run(workload: KubeObject, node: KubeNode, nodeArgs: readonly string[]): Promise<RunningPod> {
-    const template: PodTemplate = templateOf(workload);
-    const { namespace = "", name: owner = "" } = workload.metadata;
-    const name = `${owner}-${++this.#serial}`;
-    return this.#kubelet.run(template, name, namespace, node, nodeArgs);
+  async #addTyphas(count: number, env: Env): Promise<void> {
+    for (let i = 0; i < count; i++) {
+      const free = this.#nodes.find((node) => !this.typhas.some((typha) => typha.node === node));
+      const typha = this.#spawn("bulrush-typha", must(free, "a node without Typha"), {
+        TYPHA_LOGFILEPATH: "none",
+        TYPHA_LOGSEVERITYSYS: "none",
+        TYPHA_HEALTHENABLED: "true",
+        TYPHA_CONNECTIONREBALANCINGMODE: "kubernetes",
+        TYPHA_CAFILE: this.tls.server.ca,
+        TYPHA_SERVERCERTFILE: this.tls.server.cert,
+        TYPHA_SERVERKEYFILE: this.tls.server.key,
+        TYPHA_CLIENTCN: CLIENT_NAME,
+        ...env,
+      });
+      this.#typhas.set(typha, new TyphaView(typha, this.tls.client));
+    }
+    await this.#waitUntilReady(this.typhas);
+    await this.#publishEndpoints();
+  }
+
+  #startAgent(node: ClusterNode, env: Env): NodeProcess {
+    const directory = join(DIRECTORY, node.name);
+    const agent = this.#spawn("bulrush-agent", node, {
+      FELIX_FELIXHOSTNAME: node.name,
+      FELIX_LOGFILEPATH: "none",
+      FELIX_LOGSEVERITYSYS: "none",
+      FELIX_HEALTHENABLED: "true",
+      FELIX_TYPHAK8SNAMESPACE: SERVICE.namespace,
+      FELIX_TYPHAK8SSERVICENAME: SERVICE.name,
+      FELIX_TYPHACAFILE: this.tls.client.ca,
+      FELIX_TYPHACERTFILE: this.tls.client.cert,
+      FELIX_TYPHAKEYFILE: this.tls.client.key,
+      FELIX_TYPHACN: SERVER_NAME,
+      FELIX_DEFAULTENDPOINTTOHOSTACTION: "ACCEPT",
+      FELIX_STATEDIR: join(directory, "state"),
+      FELIX_ADMINSOCKETPATH: join(directory, "agent.sock"),
+      FELIX_ENDPOINTSTATUSPATHPREFIX: directory,
+      FELIX_MTUFILE: join(directory, "mtu"),
+      ...env,
+    });
+    this.#agents.set(node.name, agent);
+    return agent;
+  }
+
+  #spawn(command: keyof typeof HEALTH_PORTS, node: ClusterNode, settings: Env): NodeProcess {
+    const name = `${command}-${++this.#serial}`;
+    const logFile = join(DIRECTORY, `${name}.log`);
+    const env = { DATASTORE_TYPE: "kubernetes", KUBECONFIG, ...settings };
+    const program = Program.start({ name: command, namespace: node.network, logFile, env });
+    return { name, node, program, logFile, healthPort: HEALTH_PORTS[command] };
+  }
+
+  async #waitUntilReady(processes: readonly NodeProcess[]): Promise<void> {
+    for (const process of processes) await this.until(`${process.name} is ready`, () => whyNotReady(process));
   }
 
   #reshape(resources: readonly Resource[], updates: readonly Update[]): void {
@@ -314,69 +306,19 @@ export class ClusterWorld {
     this.#plan = plan;
   }
 
-  /** The controller of EndpointSlices: readiness follows the pods'. An API server that is away is tried again. */
-  async #controlSlices(): Promise<void> {
-    while (!this.#isStopping) {
-      await this.#writeSlice().catch(() => undefined);
-      await new Promise((resolve) => setTimeout(resolve, 100));
-    }
+  /** The Service has no selector, so its EndpointSlice is written here. */
+  #publishEndpoints(): Promise<void> {
+    return putObject(this.admin, {
+      apiVersion: "discovery.k8s.io/v1",
+      kind: "EndpointSlice",
+      metadata: { ...SERVICE, labels: { "kubernetes.io/service-name": SERVICE.name } },
+      addressType: "IPv4",
+      ports: SERVICE_PORTS,
+      endpoints: this.typhas.map(({ node }) => ({
+        addresses: [node.address],
+        conditions: { ready: true },
+        nodeName: node.name,
+      })),
+    });
   }
-
-  #lastSlice = "";
-
-  #writeSlice(): Promise<void> {
-    const next = this.#slices
-      .catch(() => undefined)
-      .then(async () => {
-        const endpoints = this.typhas.map(({ name, namespace, node, isReady }) => ({
-          addresses: [node.address],
-          conditions: { ready: isReady },
-          nodeName: node.name,
-          targetRef: { kind: "Pod", namespace, name },
-        }));
-        const text = JSON.stringify(endpoints);
-        if (text === this.#lastSlice || this.#isStopping) return;
-        await putObject(this.admin, {
-          apiVersion: "discovery.k8s.io/v1",
-          kind: "EndpointSlice",
-          metadata: {
-            name: "calico-typha-1",
-            namespace: "kube-system",
-            labels: { "kubernetes.io/service-name": "calico-typha" },
-          },
-          addressType: "IPv4",
-          ports: [{ name: "calico-typha", port: 5473, protocol: "TCP" }],
-          endpoints,
-        });
-        this.#lastSlice = text;
-      });
-    this.#slices = next;
-    return next;
-  }
-}
-
-function withEnv(object: KubeObject, env: Readonly<Record<string, string>>): KubeObject {
-  const template = templateOf(object);
-  const container = onlyContainer(template);
-  const kept = (container.env ?? []).filter(({ name }) => !(name in env));
-  const set = Object.entries(env).map(([name, value]) => ({ name, value }));
-  const containers = [{ ...container, env: [...kept, ...set] }];
-  const spec = { ...(object["spec"] as object), template: { ...template, spec: { ...template.spec, containers } } };
-  return { ...object, spec };
-}
-
-/** What an operator makes with the shipped script: two Secrets and the ConfigMap of their new CA. */
-export function makeSecrets(): KubeObject[] {
-  const script = join(DEPLOY, "certificates", "make-secrets.sh");
-  const text = execFileSync(script, ["kube-system", "2"], { encoding: "utf8" });
-  return parseYaml(text, script).map((value) => asObject(value, script));
-}
-
-/** What an operator does once in a new cluster: Typha may not. */
-async function initialise(kubeconfig: string): Promise<void> {
-  const logFile = join("/run", "initialise.log");
-  const env = { DATASTORE_TYPE: "kubernetes", KUBECONFIG: kubeconfig };
-  const program = Program.start({ name: "bulrushctl", args: ["initialise"], env, logFile });
-  const code = await program.exited;
-  if (code !== 0) throw new Error(`bulrushctl initialise ended with ${code}\n${program.logTail()}`);
 }

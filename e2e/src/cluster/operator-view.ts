@@ -25,7 +25,7 @@ export class OperatorView {
   async ctl(args: readonly string[]): Promise<CtlResult> {
     const forwards: PortForward[] = [];
     try {
-      for (const pod of this.#world.typhas) forwards.push(await this.#world.forward(pod));
+      for (const typha of this.#world.typhas) forwards.push(await this.#world.forward(typha));
       return await runCtl([...args, ...forwards.flatMap(({ url }) => ["--admin", url])], {});
     } finally {
       for (const forward of forwards) forward.close();
@@ -58,7 +58,7 @@ export class OperatorView {
   }
 
   #askAll<T>(path: string): Promise<T[]> {
-    return Promise.all(this.#world.typhas.map((pod) => this.#world.askTypha(pod, path) as Promise<T>));
+    return Promise.all(this.#world.typhas.map((typha) => this.#world.askTypha(typha, path) as Promise<T>));
   }
 }
 

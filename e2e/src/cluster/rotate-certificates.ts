@@ -1,15 +1,12 @@
 import { X509Certificate } from "node:crypto";
-import { readFileSync, writeFileSync } from "node:fs";
+import { copyFileSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { connect } from "node:tls";
-import { must } from "@bulrush/base";
-import type { KubeObject } from "../kube/kube-admin.ts";
 import type { TlsFiles } from "../lab/certificates.ts";
-import { type ClusterWorld, makeSecrets } from "./cluster-world.ts";
+import { issueClusterTls } from "./cluster-tls.ts";
+import type { ClusterWorld } from "./cluster-world.ts";
 import type { OperatorView } from "./operator-view.ts";
-import { writeAgentTls } from "./typha-view.ts";
 
-const NAMESPACE = "kube-system";
 const TLS_MS = 30_000;
 
 /**
@@ -19,33 +16,28 @@ const TLS_MS = 30_000;
  * @throws Error when a stream ended.
  */
 export async function rotateCertificates(world: ClusterWorld, view: OperatorView, directory: string): Promise<number> {
-  const old = await writeAgentTls(world.admin, NAMESPACE, join(directory, "old"));
+  const live = world.tls;
+  const next = await issueClusterTls(join(directory, "next"));
+  const oldClient = { ca: live.client.ca, cert: join(directory, "old.crt"), key: join(directory, "old.key") };
+  for (const file of ["cert", "key"] as const) copyFileSync(live.client[file], oldClient[file]);
   const before = await view.connections();
-  const made = makeSecrets();
-  const secrets = made.filter(({ kind }) => kind === "Secret");
-  const bundle = must(
-    made.find(({ kind }) => kind === "ConfigMap"),
-    "a ConfigMap",
-  );
-  const { caBundle } = bundle["data"] as { readonly caBundle: string };
-  const bothCas = `${readFileSync(old.ca, "utf8").trimEnd()}\n${caBundle}`;
-  await apply(world, [{ ...bundle, data: { caBundle: bothCas } }]);
-  const fresh = await writeAgentTls(world.admin, NAMESPACE, join(directory, "fresh"));
-  writeFileSync(fresh.cert, pemOf(secrets, "node-certs", "tls.crt"));
-  writeFileSync(fresh.key, pemOf(secrets, "node-certs", "tls.key"));
-  await world.until("every Typha trusts the new CA", () => view.tlsProblem(fresh));
-  await apply(world, secrets);
-  const wanted = new X509Certificate(pemOf(secrets, "typha-certs", "tls.crt")).fingerprint256;
-  await world.until("every Typha shows its new certificate", async () => {
+
+  replaceFile(live.client.ca, [live.client.ca, next.client.ca]);
+  await world.until("every Typha trusts the new CA", () => view.tlsProblem({ ...next.client, ca: live.client.ca }));
+
+  for (const side of ["server", "client"] as const)
+    for (const file of ["cert", "key"] as const) replaceFile(live[side][file], [next[side][file]]);
+  const wanted = new X509Certificate(readFileSync(next.server.cert)).fingerprint256;
+  await world.until("every Typha presents its new certificate", async () => {
     for (const { host, port } of world.servers())
-      if ((await shownBy(host, port, fresh)) !== wanted) return `${host} does not`;
+      if ((await shownBy(host, port, live.client)) !== wanted) return `${host} does not`;
     return undefined;
   });
-  await apply(world, [bundle]);
-  const alone = await writeAgentTls(world.admin, NAMESPACE, join(directory, "new"));
-  await world.until("every Typha refuses the old certificate", async () => {
-    const host = await view.whoTakes({ ...old, ca: alone.ca });
-    return host === undefined ? view.tlsProblem(alone) : `${host} takes it`;
+
+  replaceFile(live.client.ca, [next.client.ca]);
+  await world.until("every Typha rejects the old certificate", async () => {
+    const host = await view.whoTakes(oldClient);
+    return host === undefined ? view.tlsProblem(next.client) : `${host} accepts it`;
   });
   const after = await view.connections();
   const ended = [...before].filter(([id]) => !after.has(id)).map(([, hostname]) => hostname);
@@ -53,15 +45,10 @@ export async function rotateCertificates(world: ClusterWorld, view: OperatorView
   return before.size;
 }
 
-async function apply(world: ClusterWorld, objects: readonly KubeObject[]): Promise<void> {
-  for (const object of objects) await world.admin.apply(object);
-  await world.refreshVolumes();
-}
-
-function pemOf(secrets: readonly KubeObject[], name: string, key: string): Buffer {
-  const secret = secrets.find(({ metadata }) => metadata.name === name);
-  const data = secret?.["data"] as Readonly<Record<string, string>> | undefined;
-  return Buffer.from(must(data?.[key], `${name} ${key}`), "base64");
+/** Atomically replaces a file with the concatenation of the source files. */
+function replaceFile(path: string, sources: readonly string[]): void {
+  writeFileSync(`${path}.new`, sources.map((source) => readFileSync(source, "utf8")).join("\n"), { mode: 0o600 });
+  renameSync(`${path}.new`, path);
 }
 
 /** The fingerprint of the certificate that a server shows. */

@@ -1,7 +1,7 @@
-import { readdirSync, readFileSync } from "node:fs";
+import { readdirSync, readFileSync, readlinkSync } from "node:fs";
 import type { ClusterWorld } from "./cluster-world.ts";
 import { countKernelObjects, type KernelObjects } from "./kernel-objects.ts";
-import type { RunningPod } from "./kubelet.ts";
+import type { NodeProcess } from "./node-process.ts";
 
 /** One process at a moment at which nothing is to be done. */
 export interface SoakRow extends Partial<KernelObjects> {
@@ -25,8 +25,20 @@ interface CachesAnswer {
   readonly caches: readonly { readonly retained: { readonly bytes: number } }[];
 }
 
-function ofProcess({ name, process }: RunningPod): SoakRow {
-  const directory = process.procDirectory ?? "";
+/** Finds a child process in /proc, which lists PIDs of the namespace outside the lab. */
+function procDirectoryOf(pid: number): string {
+  const isChild = new RegExp(`^PPid:\\s+${readlinkSync("/proc/self")}$[^]*^NSpid:.*\\s${pid}$`, "m");
+  for (const entry of readdirSync("/proc"))
+    try {
+      if (isChild.test(readFileSync(`/proc/${entry}/status`, "utf8"))) return `/proc/${entry}`;
+    } catch {
+      // The entry is not a process, or the process has exited.
+    }
+  throw new Error(`Cannot find process ${pid} in /proc`);
+}
+
+function ofProcess({ name, program }: NodeProcess): SoakRow {
+  const directory = procDirectoryOf(program.pid);
   const status = readFileSync(`${directory}/status`, "utf8");
   const field = (label: string): number => Number(new RegExp(`^${label}:\\s+(\\d+)`, "m").exec(status)?.[1] ?? 0);
   return {
@@ -39,17 +51,19 @@ function ofProcess({ name, process }: RunningPod): SoakRow {
 
 /** A row for each process. */
 export async function soakSample(world: ClusterWorld): Promise<SoakRow[]> {
-  const typhas = world.typhas.map(async (pod): Promise<SoakRow> => {
-    const { clients } = (await world.askTypha(pod, "/api/v1/clients")) as ClientsAnswer;
-    const { caches } = (await world.askTypha(pod, "/api/v1/caches")) as CachesAnswer;
+  const typhas = world.typhas.map(async (typha): Promise<SoakRow> => {
+    const { clients } = (await world.askTypha(typha, "/api/v1/clients")) as ClientsAnswer;
+    const { caches } = (await world.askTypha(typha, "/api/v1/caches")) as CachesAnswer;
     return {
-      ...ofProcess(pod),
+      ...ofProcess(typha),
       streams: clients.length,
       queued: clients.reduce((sum, { serverSequence, sentSequence }) => sum + serverSequence - sentSequence, 0),
       retainedKB: Math.round(caches.reduce((sum, { retained }) => sum + retained.bytes, 0) / 1024),
     };
   });
-  const agents = world.agents.map((pod): SoakRow => ({ ...ofProcess(pod), ...countKernelObjects(pod.node.network) }));
+  const agents = world.agents.map(
+    (agent): SoakRow => ({ ...ofProcess(agent), ...countKernelObjects(agent.node.network) }),
+  );
   return [...(await Promise.all(typhas)), ...agents];
 }
 

@@ -12,7 +12,7 @@ export const SYNC_PORT = 5473;
 export const ADMIN_PORT = 9097;
 export const ADMIN_URL: string = `http://127.0.0.1:${ADMIN_PORT}`;
 export const SERVER_NAME = "typha-server";
-const CLIENT_NAME = "typha-client";
+export const CLIENT_NAME = "typha-client";
 
 export interface ClusterOptions {
   /** Where the lab keeps logs, certificates and agents' state. Made when missing. */

@@ -6,14 +6,15 @@ import { ClusterWorld } from "../cluster/cluster-world.ts";
 import { fillFleet } from "../cluster/full-fleet.ts";
 import { OperatorView } from "../cluster/operator-view.ts";
 import { rotateCertificates } from "../cluster/rotate-certificates.ts";
+import { verifyTraffic } from "../cluster/verify-traffic.ts";
 import type { Traffic } from "../lab/traffic.ts";
 import { writeManifest } from "../lab/write-manifest.ts";
 import { checkTraffic, guardedWorld, nftGeneration, startGuardedTraffic } from "./guarded-world.ts";
 import type { Scenario, ScenarioFigures, ScenarioOptions } from "./scenario.ts";
 
 const NODES = ["host-a", "host-b", "host-c"] as const;
-/** Of allowed traffic, on a machine that does other things too. What is denied may never pass. */
-const MAX_GAP_MS = 60_000;
+/** Connection leveling is off, so that only the operation under test can end a stream. */
+const TYPHA_ENV = { TYPHA_CONNECTIONLEVELLING: "false" };
 const DIRECTORY = "/run/operations";
 /** What the operator tunes the fleet to. */
 const LOWER = 4;
@@ -53,7 +54,7 @@ class Operator {
     await world.write([...guardedWorld(), NOBODY]);
     const waited = await this.#view.ctl(["wait", "-f", file, "--nodes", NODES.join(",")]);
     if (waited.code !== 0) throw new Error(`wait: ${waited.code}\n${waited.out}${waited.err}`);
-    this.#check("Until the policy was in force", Number.POSITIVE_INFINITY);
+    checkTraffic(this.#traffic.report(), "Until the policy was in force", Number.POSITIVE_INFINITY);
     // What was made before and not taken yet by the listeners is taken first.
     await this.#tried();
     this.#traffic.reset();
@@ -71,7 +72,7 @@ class Operator {
 
   async rotateCertificates(): Promise<void> {
     this.figures["streamsKept"] = await rotateCertificates(this.#world, this.#view, DIRECTORY);
-    this.#check("While certificates were exchanged");
+    await this.#check("While certificates were exchanged");
     this.#options.progress("certificates under a new CA, every stream stayed");
   }
 
@@ -79,18 +80,14 @@ class Operator {
   async tuneLimit(): Promise<void> {
     const world = this.#world;
     const limit = await this.#forecast();
-    await world.setEnv("Deployment", {
-      TYPHA_MAXCONNECTIONSLOWERLIMIT: String(LOWER),
-      TYPHA_MAXCONNECTIONSUPPERLIMIT: String(UPPER),
-    });
     await this.#writesNothing("Drained Typhas", async () => {
       // A change under way that is nothing to a kernel, and could be lost.
       await world.write([...guardedWorld(), IDLE]);
-      for (const old of world.typhas) {
-        await world.startTypha();
-        await world.ready();
-        await world.stopTypha(old);
-      }
+      await world.rollTyphas({
+        ...TYPHA_ENV,
+        TYPHA_MAXCONNECTIONSLOWERLIMIT: String(LOWER),
+        TYPHA_MAXCONNECTIONSUPPERLIMIT: String(UPPER),
+      });
     });
     this.#options.progress("Typhas drained one after the other, nothing lost, no kernel written");
     await world.until("every Typha has the limit of the what-if", async () => {
@@ -104,16 +101,7 @@ class Operator {
   }
 
   async replaceAgents(): Promise<void> {
-    const world = this.#world;
-    await world.setEnv("DaemonSet", { FELIX_LOGSEVERITYSCREEN: "DEBUG" });
-    await this.#writesNothing("New agents", async () => {
-      for (const old of world.agents) {
-        const code = await old.stop();
-        if (code !== 0) throw new Error(`${old.name} ended with ${code}\n${old.process.logTail()}`);
-        await world.startAgent(old.node.name);
-        await world.ready();
-      }
-    });
+    await this.#writesNothing("New agents", () => this.#world.rollAgents({ FELIX_LOGSEVERITYSCREEN: "DEBUG" }));
     this.#options.progress("agents replaced, nothing written, no moment without policy");
   }
 
@@ -145,7 +133,7 @@ class Operator {
     await world.settle();
     const after = generations();
     if (after !== before) throw new Error(`${what} wrote to kernels: generations ${before}, then ${after}`);
-    this.#check(what);
+    await this.#check(what);
   }
 
   /** Waits until every flow has sent a few more. */
@@ -158,10 +146,9 @@ class Operator {
     });
   }
 
-  #check(what: string, gapMs: number = MAX_GAP_MS): void {
-    const { longestGapMs } = checkTraffic(this.#traffic.report(), what, gapMs);
-    if (gapMs === MAX_GAP_MS) this.figures["longestGapMs"] = Math.max(this.figures["longestGapMs"] ?? 0, longestGapMs);
-    this.#traffic.reset();
+  async #check(phase: string): Promise<void> {
+    const gapMs = await verifyTraffic(this.#world, this.#traffic, phase);
+    this.figures["longestGapMs"] = Math.max(this.figures["longestGapMs"] ?? 0, gapMs);
   }
 }
 
@@ -188,16 +175,14 @@ const IDLE: Resource = policy("idle", "no-such-role");
 export const operations: Scenario = {
   name: "operations",
   summary:
-    "an operator at work on the cluster of the manifests: waits for a policy, changes certificates, tunes the limit, drains Typhas, replaces agents",
+    "operator tasks under traffic: wait for a policy, rotate certificates, tune the connection limit, drain Typhas, replace agents",
   needsKube: true,
   async run(options): Promise<ScenarioFigures> {
     mkdirSync(DIRECTORY, { recursive: true });
-    const world = await ClusterWorld.create({ nodes: NODES, typhas: 2 });
+    const world = await ClusterWorld.create(NODES);
     let traffic: Traffic | undefined;
     try {
-      // A stream that ends has a reason then that this is about.
-      await world.setEnv("Deployment", { TYPHA_CONNECTIONLEVELLING: "false" });
-      await world.startAll();
+      await world.start(2, TYPHA_ENV);
       await world.sync(guardedWorld());
       traffic = await startGuardedTraffic({ cluster: world });
       const operator = new Operator(world, options, traffic);

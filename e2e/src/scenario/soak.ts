@@ -36,19 +36,18 @@ function difference(first: SoakRow, now: SoakRow): string | undefined {
  */
 export const soak: Scenario = {
   name: "soak",
-  summary:
-    "churn of pods, policies and clients on the cluster of the manifests: memory, descriptors, kernel objects, queues flat",
+  summary: "churn of pods, policies and clients on a real API server: memory, descriptors, kernel objects, queues flat",
   needsKube: true,
   async run({ quick, seed, minutes = 10, progress }) {
     const durationMs = quick ? 5000 : minutes * 60_000;
     const cycleMs = quick ? 3000 : Math.min(60_000, Math.max(10_000, durationMs / 12));
     const random = seededRandom(seed);
-    const world = await ClusterWorld.create({ nodes: NODES, typhas: 2 });
+    const world = await ClusterWorld.create(NODES);
     const clients: SyncClient[] = [];
     const samples: (readonly [string, readonly SoakRow[]])[] = [];
     let dials = 0;
     try {
-      await world.startAll();
+      await world.start(2);
       const base = spread(new OracleWorld().resources());
       const churn = new SoakChurn(random, NODES);
       const dial = async (): Promise<void> => {
@@ -94,9 +93,7 @@ export const soak: Scenario = {
         const grew = memoryGrowth(resident);
         if (grew !== undefined) throw new Error(`${process}: ${grew}\n${soakTable(samples)}`);
       }
-      const restarts = [...world.typhas, ...world.agents].reduce((sum, pod) => sum + pod.restarts, 0);
-      if (restarts > 0) throw new Error(`${world.logs()}\n${restarts} restarts`);
-      return { cycles: samples.length - 1, changes: churn.changes, dials, mostResidentMB: most, restarts };
+      return { cycles: samples.length - 1, changes: churn.changes, dials, mostResidentMB: most };
     } finally {
       await Promise.all(clients.map((client) => client.stop()));
       await world.stop();
