@@ -114,8 +114,7 @@ async function runOn(
     const since = Date.parse(notInSync.exec(words)?.[1] ?? "");
     assert.ok(since >= startedMs - SECOND_MS && since <= Date.now(), words);
     assert.deepEqual([...(await degraded.amiss("DATASTORE_UNAUTHORIZED")).keys()], [forbidden.kind]);
-    // KubeVirt is not there either, which is as it should be on most clusters.
-    const absent = [...missing.map(({ kind }) => kind), "LiveMigration"].sort();
+    const absent = missing.map(({ kind }) => kind).sort();
     assert.deepEqual([...(await degraded.amiss("DATASTORE_NOT_FOUND")).keys()].sort(), absent);
     await degraded.namesMalformed(present, startedMs);
     assert.ok(!typha.statuses.includes("in-sync"), typha.statuses.join(", "));
@@ -138,7 +137,7 @@ async function runOn(
     const all = [...present, forbidden, ...missing];
     times.push(await degraded.flows("with all definitions", all));
     await degraded.saysNoMore("not told any more of what is not there", notThere);
-    assert.deepEqual([...(await degraded.amiss("DATASTORE_NOT_FOUND")).keys()], ["LiveMigration"]);
+    assert.deepEqual([...(await degraded.amiss("DATASTORE_NOT_FOUND")).keys()], []);
     for (const { kind } of missing) await degraded.logged("Datastore kind is in order again", kind);
     await degraded.namesMalformed(all, startedMs);
 
@@ -180,7 +179,7 @@ async function runOn(
     await degraded.loggedMalformed(all);
     const final = await degraded.says("ready", {
       ready: true,
-      words: [/in sync, \d+ keys \(LiveMigration: [^;]*\)\s*$/m],
+      words: [/in sync, \d+ keys\s*$/m],
     });
     progress(final.trimEnd());
     assert.deepEqual(typha.deleted, [], "Something was taken for deleted");

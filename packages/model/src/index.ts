@@ -90,7 +90,7 @@ export type {
   IPPoolSpec,
   ProtoPort,
 } from "./v3/configuration.ts";
-export { applyDefaults, isCalicoVersion } from "./v3/defaults.ts";
+export { applyDefaults, FELIX_CONFIGURATION_DEFAULTS, isCalicoVersion } from "./v3/defaults.ts";
 export type {
   EndpointPortSpec,
   HostEndpointResource,

@@ -366,7 +366,9 @@ class Client implements SyncClient {
     this.#acks.disconnect();
     this.#stale.stop();
     this.#state.failed(error);
-    this.#log?.warn("Lost sync server", { server: formatServerAddress(link.address), error });
+    // A rolling update or a node drain closes streams this way.
+    const isPlanned = ["draining", "rebalancing"].some((code) => code === link.goodbye?.data?.["goodbye"]);
+    this.#log?.[isPlanned ? "info" : "warn"]("Lost sync server", { server: formatServerAddress(link.address), error });
     this.#lossDelayMs = this.#choice.delayAfter(link.address, error, this.#isStable(link));
     if (this.#race !== undefined) this.#state.set({ phase: "connecting" });
     this.#attention.resolve();

@@ -1,5 +1,5 @@
 import { must } from "@bulrush/base";
-import { FELIX_FIELDS, felixWithoutEffect } from "@bulrush/model";
+import { FELIX_CONFIGURATION_DEFAULTS, FELIX_FIELDS, felixWithoutEffect } from "@bulrush/model";
 import { type ConfigTable, defineConfig, type Parameter, text } from "@bulrush/service";
 
 /** Settings of upstream that are known and do nothing: those that an environment or a file may have too. */
@@ -34,7 +34,8 @@ export type AcceptedSettings = { readonly [Name in (typeof NAMES)[number]]: stri
 
 function accepted(name: string): Parameter<string> {
   const noEffect = must(felixWithoutEffect(name), `a reason why ${name} has no effect`);
-  return { type: text(), default: "", doc: "", noEffect };
+  const field = FELIX_FIELDS.values().find(({ parameter }) => parameter === name)?.field ?? "";
+  return { type: text(), default: "", doc: "", noEffect, filledIn: FELIX_CONFIGURATION_DEFAULTS[field] ?? "" };
 }
 
 export const ACCEPTED_SETTINGS: ConfigTable<AcceptedSettings> = defineConfig<AcceptedSettings>(

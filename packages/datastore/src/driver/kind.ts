@@ -38,3 +38,8 @@ export const DATASTORE_KINDS = [
 
 /** A kind that syncers list; see {@link DATASTORE_KINDS}. */
 export type DatastoreKind = (typeof DATASTORE_KINDS)[number];
+
+/** True for kinds from add-ons (KubeVirt, network-policy-api) that a healthy cluster need not have. */
+export function isOptionalKind(kind: DatastoreKind): boolean {
+  return kind === "LiveMigration" || kind === "KubernetesClusterNetworkPolicy";
+}

@@ -56,7 +56,7 @@ test("report() says why a kind is not in order, with its code, and since when it
   assert.deepEqual(
     h.logger.records.map(({ level, message, fields }) => [level, message, fields["reason"], fields["since"]]),
     [
-      ["warn", "Datastore kind is not in order", "Watch failed: DATASTORE_EXPIRED", iso(since)],
+      ["info", "Datastore kind is not in order", "Watch failed: DATASTORE_EXPIRED", iso(since)],
       ["warn", "Datastore kind is not in order", "List failed: DATASTORE_UNAUTHORIZED", iso(since)],
       ["warn", "Datastore kind is not in order", "List failed: DATASTORE_TIMEOUT", iso(since)],
       ["info", "Datastore kind is in order again", "List failed: DATASTORE_TIMEOUT", iso(since)],
@@ -129,3 +129,28 @@ test("report() counts what cannot be used as written, names the oldest and since
   await h.clock.advance(0);
   assert.equal(h.report().unusable, undefined);
 });
+
+for (const [kind, error, isProblem] of [
+  ["LiveMigration", "DATASTORE_NOT_FOUND", false],
+  ["KubernetesClusterNetworkPolicy", "DATASTORE_NOT_FOUND", false],
+  ["KubernetesClusterNetworkPolicy", "DATASTORE_UNAUTHORIZED", true],
+  ["GlobalNetworkPolicy", "DATASTORE_NOT_FOUND", true],
+] as const) {
+  test(`${error} for ${kind} is ${isProblem ? "reported and logged" : "healthy"}`, async () => {
+    const clock = new ManualClock(START_MS);
+    const driver = new ScriptedDriver();
+    const logger = memoryLogger();
+    driver.lists.set(kind, [{ error }]);
+    const callbacks = { onStatusUpdated: () => undefined, onUpdates: () => undefined };
+    const syncer = createSyncer("felix", { driver, clock, callbacks, logger });
+    syncer.start();
+    await clock.advance(0);
+    const report = syncer.report().find((one) => one.kind === kind);
+    assert.ok(report !== undefined);
+    assert.equal(report.sinceMs !== undefined, isProblem);
+    assert.deepEqual(
+      logger.records.map(({ level }) => level),
+      [isProblem ? "warn" : "info"],
+    );
+  });
+}

@@ -1,7 +1,7 @@
 import { type BoundedQueue, type Clock, messageOf, sleep } from "@bulrush/base";
 import type { SyncStatus, Update } from "@bulrush/model";
 import type { DatastoreDriver, Item, ItemKey, WatchEvent, WatchStream } from "../driver/driver.ts";
-import type { DatastoreKind } from "../driver/kind.ts";
+import { type DatastoreKind, isOptionalKind } from "../driver/kind.ts";
 import { datastoreCodeOf, type DatastoreErrorCode } from "../errors.ts";
 import type { DatastoreLogger } from "../logger.ts";
 import { formatProblem, type Problem } from "../problem.ts";
@@ -207,10 +207,15 @@ export class WatcherCache {
 
   /** `missing`: why the list is empty, where the server does not have the kind. Whoever hears of in-sync can ask why. */
   async #finishResync(revision: string, missing?: string): Promise<void> {
-    await this.#send(this.#known.finishResync(revision));
+    const deletes = this.#known.finishResync(revision);
+    await this.#send(deletes);
     this.#problems.finishResync();
     if (missing === undefined) this.#inOrder();
-    else this.#amiss(missing, "DATASTORE_NOT_FOUND");
+    else if (isOptionalKind(this.kind) && deletes.length === 0) {
+      // An optional API is a problem only if it disappears while it holds objects.
+      if (this.#quiet === undefined) this.#options.logger?.info("Optional API is not installed", { kind: this.kind });
+      this.#inOrder();
+    } else this.#amiss(missing, "DATASTORE_NOT_FOUND");
     await this.#setStatus("in-sync");
   }
 
@@ -445,7 +450,9 @@ export class WatcherCache {
     const sinceMs = known?.sinceMs ?? this.#clock.nowMs();
     this.#trouble = { text, code, sinceMs };
     const since = new Date(sinceMs).toISOString();
-    this.#options.logger?.warn("Datastore kind is not in order", { kind: this.kind, reason: text, code, since });
+    // Compaction expires watches routinely. If the list that follows fails, that is logged as a warning.
+    const level = code === "DATASTORE_EXPIRED" ? "info" : "warn";
+    this.#options.logger?.[level]("Datastore kind is not in order", { kind: this.kind, reason: text, code, since });
   }
 
   #inOrder(): void {

@@ -33,15 +33,15 @@ const ipPool: Fill = (spec) => ({
   ...withoutEmpty(spec),
 });
 
+/** Fields that Calico's client adds to the FelixConfiguration named `default`. */
+export const FELIX_CONFIGURATION_DEFAULTS: Readonly<Record<string, string>> = {
+  floatingIPs: "Disabled",
+  bpfConnectTimeLoadBalancing: "TCP",
+  bpfHostNetworkedNATWithoutCTLB: "Enabled",
+};
+
 const felixConfiguration: Fill = (spec, resource) =>
-  resource.metadata.name === "default"
-    ? {
-        floatingIPs: "Disabled",
-        bpfConnectTimeLoadBalancing: "TCP",
-        bpfHostNetworkedNATWithoutCTLB: "Enabled",
-        ...spec,
-      }
-    : spec;
+  resource.metadata.name === "default" ? { ...FELIX_CONFIGURATION_DEFAULTS, ...spec } : spec;
 
 const pod: Fill = (spec) => {
   const account = spec["serviceAccountName"] || spec["serviceAccount"] || "default";

@@ -108,7 +108,9 @@ export function loadConfig<C extends object>(table: ConfigTable<C>, options: Loa
     if (result.ok) {
       values[name] = result.value;
       origins.set(name, { source, text: shown });
-      if (parameter.noEffect !== undefined)
+      // Turning off a feature that does not exist, or a value that nobody chose, needs no attention.
+      const isRequested = setting.text !== parameter.filledIn && !/^(?:none|false|off|disabled)$/i.test(setting.text);
+      if (parameter.noEffect !== undefined && isRequested)
         warnings.push({
           name,
           source,

@@ -39,6 +39,8 @@ export interface Parameter<T> {
   readonly local?: boolean;
   /** Set when the setting is only accepted: the reason, the tail of "accepted, no effect, because ...". */
   readonly noEffect?: string;
+  /** With `noEffect`: the text that resource defaulting supplies, which causes no warning. */
+  readonly filledIn?: string;
 }
 
 /** All settings of a process: each name of C once. */

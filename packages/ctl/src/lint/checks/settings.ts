@@ -1,20 +1,12 @@
 import { nearestName } from "@bulrush/base";
 import type { ManifestResource } from "@bulrush/datastore";
-import { applyDefaults, CALICO_V3, FELIX_FIELDS, felixWithoutEffect, isObject, sameValue } from "@bulrush/model";
+import { FELIX_CONFIGURATION_DEFAULTS, FELIX_FIELDS, felixWithoutEffect, isObject } from "@bulrush/model";
 import type { LintContext } from "../context.ts";
 import type { Warning } from "../warning.ts";
 
 const FIELDS: ReadonlyMap<string, string> = new Map(
   [...FELIX_FIELDS.values()].map(({ field, parameter }) => [field, parameter]),
 );
-
-/** What an API server fills in by itself. */
-const FILLED_IN = applyDefaults({
-  apiVersion: CALICO_V3,
-  kind: "FelixConfiguration",
-  metadata: { name: "default" },
-  spec: {},
-}).spec;
 
 /** Settings of agents that are misspelt, and those that ask for what is not there. */
 export function* settingWarnings({ resources }: LintContext): Iterable<Warning> {
@@ -33,7 +25,7 @@ function* warningsOf(entry: ManifestResource): Iterable<Warning> {
       continue;
     }
     const reason = felixWithoutEffect(parameter);
-    const isFilledIn = isObject(FILLED_IN) && sameValue(FILLED_IN[name], value);
+    const isFilledIn = FELIX_CONFIGURATION_DEFAULTS[name] === value;
     if (reason === undefined || isFilledIn || asksForNothing(value)) continue;
     yield { code: "setting-without-effect", entry, field, message: `It has no effect here: ${reason}` };
   }

@@ -86,10 +86,7 @@ test("half of the CRDs missing, one kind forbidden and one malformed object: the
   assert.match(report.get("KubernetesService")?.reason ?? "", /^List failed: List services: services is forbidden/);
   assert.equal(report.get("KubernetesService")?.sinceMs, 1_000_000);
   assert.equal(report.get("IPPool")?.reason, "The server has no ippools of crd.projectcalico.org/v1");
-  assert.match(
-    report.get("LiveMigration")?.reason ?? "",
-    /The server has no virtualmachineinstancemigrations of kubevirt\.io\/v1/,
-  );
+  assert.equal(report.get("LiveMigration")?.reason, undefined);
   assert.equal(report.get("Tier")?.reason, undefined);
   assert.deepEqual(
     syncer.problems().map(({ kind, name, field }) => `${kind ?? ""} ${name ?? ""} ${field ?? ""}`),
@@ -221,7 +218,7 @@ test("a native kind that the server does not have counts as empty, and is asked 
   await until("in sync", () => statuses.at(-1) === "in-sync");
   assert.deepEqual(statuses, ["wait-for-ready", "resync", "in-sync"]);
   const path = "/apis/kubevirt.io/v1/virtualmachineinstancemigrations";
-  await until("it says so", () => syncer.report().find(({ kind }) => kind === "LiveMigration")?.reason !== undefined);
+  assert.equal(syncer.report().find(({ kind }) => kind === "LiveMigration")?.keys, 0);
   assert.equal(listsOf(server, path), 1);
   await clock.advance(20_000);
   assert.equal(listsOf(server, path), 1);
