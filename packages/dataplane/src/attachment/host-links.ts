@@ -83,7 +83,7 @@ export interface LinkEvidence {
   /** From the Node resource. */
   readonly podCidrs: readonly string[];
   readonly nodeAddresses: readonly string[];
-  /** Addresses of the endpoints that have, or had, a discovered interface. */
+  /** Addresses of the endpoints that have been seen on a veth. */
   readonly endpointAddresses: readonly string[];
   /** Indexes of the veths and bridges that have carried an endpoint. */
   readonly used: ReadonlySet<number>;

@@ -30,8 +30,8 @@ interface Pod {
   binding: Binding;
   /** See `BindRequest.mayBeStale`. */
   mayBeStale: boolean;
-  /** It has had a discovered interface, so its addresses stay closed on unknown interfaces. */
-  wasBound: boolean;
+  /** A veth has had one of its addresses, so they stay closed on unknown interfaces. */
+  seenOnVeth: boolean;
 }
 
 export interface PodAttachmentsOptions {
@@ -168,7 +168,7 @@ export class PodAttachments {
     let pod = this.#pods.get(key);
     if (pod?.workload.endpoint.name !== workload.endpoint.name || !isDeepStrictEqual(pod.addresses, addresses)) {
       this.#forget(key);
-      pod = { workload, addresses, binding: { state: "missing" }, mayBeStale: false, wasBound: false };
+      pod = { workload, addresses, binding: { state: "missing" }, mayBeStale: false, seenOnVeth: false };
       this.#pods.set(key, pod);
     }
     pod.workload = workload;
@@ -207,6 +207,7 @@ export class PodAttachments {
     const veths = this.#vethsByAddress(links, kernel, failures);
     const requests = unbound.map((pod) => {
       const found = [...new Set(pod.addresses.flatMap((address) => veths.get(address) ?? []))];
+      pod.seenOnVeth ||= found.length > 0;
       // An AWS veth's name contains the same hash of the pod's name as the endpoint's interface name.
       const hash = pod.workload.endpoint.name.slice(-11);
       const certain = found.filter(({ name }) => name === `eni${hash}`);
@@ -240,7 +241,6 @@ export class PodAttachments {
     if (binding.state === "bound") {
       const { attachment, index } = binding.veth;
       const bridge = attachment.kind === "bridged" ? links.byName.get(attachment.bridge) : undefined;
-      pod.wasBound = true;
       this.#used.add(index);
       if (bridge !== undefined) this.#used.add(bridge.index);
       if (bridge !== undefined && pod.workload.id.orchestrator === "k8s") this.#cniBridges.add(bridge.index);
@@ -303,9 +303,7 @@ export class PodAttachments {
       links,
       routes: this.#listRoutes(links, kernel),
       interfaces: this.#options.interfaces,
-      endpointAddresses: [...this.#pods.values()].flatMap(({ addresses, binding, wasBound }) =>
-        wasBound || binding.state === "delayed" || binding.state === "conflict" ? addresses : [],
-      ),
+      endpointAddresses: [...this.#pods.values()].flatMap(({ addresses, seenOnVeth }) => (seenOnVeth ? addresses : [])),
       used: this.#used,
       cniBridges: this.#cniBridges,
     });

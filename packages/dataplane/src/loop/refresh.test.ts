@@ -26,7 +26,7 @@ describe("what the loop repairs", () => {
     const before = writes();
     const reads = host.nft.reads;
     await refresh();
-    assert.equal(host.nft.reads, reads + 3);
+    assert.equal(host.nft.reads, reads + 4);
     assert.equal(writes(), before);
     assert.deepEqual(host.status?.counters.drift, {
       chain: 0,
