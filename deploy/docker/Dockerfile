@@ -1,55 +1,60 @@
-# Images of Bulrush. From the root of the repository:
-#   docker build -f deploy/docker/Dockerfile --target typha -t bulrush-typha:0.1.0 .
-#   docker build -f deploy/docker/Dockerfile --target agent -t bulrush-agent:0.1.0 .
+# Build from the root of the repository:
+#   docker build -f deploy/docker/Dockerfile --target typha -t REGISTRY/bulrush-typha:0.1.0 .
+#   docker build -f deploy/docker/Dockerfile --target agent -t REGISTRY/bulrush-agent:0.1.0 .
 ARG NODE_IMAGE=node:24-bookworm-slim
+ARG GO_IMAGE=golang:1.26-bookworm
 
-# All packages, checked and built; each program with what it needs at run time, and nothing else.
-FROM ${NODE_IMAGE} AS build
-WORKDIR /src
-COPY package.json pnpm-lock.yaml pnpm-workspace.yaml tsconfig.base.json ./
-COPY packages packages
-COPY proto proto
-COPY e2e/package.json e2e/package.json
-RUN npm install --global pnpm@12.21.0 && pnpm install --frozen-lockfile
-RUN node_modules/.bin/tsc -b packages/typha packages/agent packages/ctl
-# The page that Typha serves.
-RUN node --conditions=bulrush-source packages/console/build/main.ts && mkdir -p /out && cp -r packages/console/dist/site /out/console
-# Tests and sources are not part of what ships: packages resolve to dist.
-RUN find packages proto -path '*/dist/*' \( -name '*.test.*' -o -name '*.map' -o -name '*.tsbuildinfo' \) -delete
-RUN for program in typha agent ctl; do \
-      pnpm --filter "@bulrush/${program}" --prod --legacy deploy "/out/${program}" \
-      && rm -rf "/out/${program}/bin" "/out/${program}/src" \
-      || exit 1; \
-    done
-RUN mkdir -p /out/bin && for program in typha:bulrush-typha agent:bulrush-agent ctl:bulrushctl; do \
-      name="${program#*:}" && folder="${program%%:*}" \
-      && printf '#!/bin/sh\nexec node /opt/bulrush/%s/dist/bin/%s.js "$@"\n' "$folder" "$name" >"/out/bin/$name" \
-      && chmod 755 "/out/bin/$name" \
-      || exit 1; \
-    done
+# The standard CNI plugins. They are copied to the host, so they are linked statically.
+FROM ${GO_IMAGE} AS cni
+RUN module=github.com/containernetworking/plugins version=v1.9.1 \
+    && export CGO_ENABLED=0 GOBIN=/out/cni GOPATH=/tmp/go GOCACHE=/tmp/go/cache \
+    && go install -trimpath -ldflags="-s -w -X $module/pkg/utils/buildversion.BuildVersion=$version" \
+      $module/plugins/main/ptp@$version $module/plugins/main/loopback@$version \
+      $module/plugins/ipam/host-local@$version $module/plugins/meta/portmap@$version \
+    && install -D -m644 /tmp/go/pkg/mod/$module@$version/LICENSE /out/licenses/cni-plugins \
+    && rm -rf /tmp/go
 
-FROM ${NODE_IMAGE} AS runtime
+# Only the package manifests, so that a source change does not reinstall dependencies.
+FROM ${NODE_IMAGE} AS manifests
+COPY . /src
+RUN mkdir /out && cd /src && cp --parents pnpm-*.yaml package.json */package.json packages/*/package.json /out
+
+FROM ${NODE_IMAGE} AS workspace
+WORKDIR /opt/bulrush
+COPY --from=manifests /out .
+
+FROM workspace AS build
+RUN HOME=/tmp/home npx --yes pnpm@12.21.0 install --frozen-lockfile && rm -rf /tmp/home
+COPY . .
+# Types are checked by `npm run check`.
+RUN node_modules/.bin/tsc -b --noCheck packages/typha packages/agent packages/ctl \
+    && node --conditions=bulrush-source packages/console/build/main.ts /out/console \
+    && find packages/*/dist proto/dist -name '*.js' -exec cp --parents -t /out {} +
+
+# Both images share these layers, so a node that runs both downloads them once.
+FROM workspace AS runtime
+RUN HOME=/tmp/home npx --yes pnpm@12.21.0 install --frozen-lockfile --prod \
+      --filter @bulrush/typha... --filter @bulrush/agent... --filter @bulrush/ctl... \
+    && find node_modules -type f \( -name '*.d.ts' -o -name '*.map' \) -delete \
+    && rm -rf /tmp/* /usr/local/lib/node_modules /usr/local/bin/npm /usr/local/bin/npx /usr/local/bin/corepack /opt/yarn* \
+    && for program in typha/dist/bin/bulrush-typha agent/dist/bin/bulrush-agent ctl/dist/bin/bulrushctl; do \
+      printf '#!/bin/sh\nexec node /opt/bulrush/packages/%s.js "$@"\n' "$program" >"/usr/local/bin/${program##*/}"; \
+    done \
+    && chmod 755 /usr/local/bin/bulrush*
 ENV NODE_ENV=production
-# Nothing is installed in a running container.
-RUN rm -rf /usr/local/lib/node_modules /usr/local/bin/npm /usr/local/bin/npx /usr/local/bin/corepack /opt/yarn*
+COPY --from=build /out .
 
-# The fan-out server: no root, no capability, no writable file system.
+# Typha needs no root, capability or writable file system.
 FROM runtime AS typha
-COPY --from=build /out/typha /opt/bulrush/typha
-COPY --from=build /out/ctl /opt/bulrush/ctl
-COPY --from=build /out/console /opt/bulrush/console
-COPY --from=build /out/bin/bulrush-typha /out/bin/bulrushctl /usr/local/bin/
 ENV TYPHA_CONSOLEDIR=/opt/bulrush/console
 USER 10001:10001
 EXPOSE 5473
 ENTRYPOINT ["bulrush-typha"]
 
-# The host agent: root of its container, for the host's paths; of the capabilities NET_ADMIN alone, which the manifest grants.
+# The agent runs as root because it writes to host paths. The chart grants its capabilities.
 FROM runtime AS agent
-COPY --from=build /out/agent /opt/bulrush/agent
-COPY --from=build /out/ctl /opt/bulrush/ctl
-COPY --from=build /out/bin/bulrush-agent /out/bin/bulrushctl /usr/local/bin/
-# There is one on every host: less memory for some more work of the collector (npm run bench -- agent-memory).
+COPY --from=cni /out .
+# Trades some garbage collection time for less memory on every node (npm run bench -- agent-memory).
 ENV NODE_OPTIONS=--max-semi-space-size=2
 USER 0:0
 ENTRYPOINT ["bulrush-agent"]
