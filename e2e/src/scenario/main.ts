@@ -1,12 +1,13 @@
 import { parseArgs } from "node:util";
 import { isInsideLab, labSignal, prepareLab, runInsideLab } from "../lab/enter.ts";
+import { NETWORKS } from "../real-cluster/install.ts";
 import { SCENARIOS } from "./registry.ts";
 import { type Scenario, skipReason } from "./scenario.ts";
 
 /** Exit code of a skipped test, as in Automake and Meson. */
 const EXIT_SKIPPED = 77;
 
-const HELP = `Usage: npm run e2e -- NAME [--quick | --minutes N | --steps N] [--seed N]
+const HELP = `Usage: npm run e2e -- NAME [--quick | --minutes N | --steps N] [--network X] [--seed N]
        npm run e2e -- --list
 
 Runs one scenario with real processes, network namespaces and packets. The last line of output is the result as JSON.
@@ -14,6 +15,7 @@ Runs one scenario with real processes, network namespaces and packets. The last 
   --quick      Run the short form, as \`npm run test:e2e\` does
   --minutes N  Duration of a long-running scenario (datastore-churn: 3, soak: 10)
   --steps N    Number of steps or rounds (datastore-same: 1000, agent-chaos: 8)
+  --network X  Run real-cluster or conformance on one pod network: ${NETWORKS.join(", ")}
   --seed N     Seed for random choices (default: BULRUSH_SEED, or 1)
 
 Exit codes: 0 passed, 1 failed, 2 invalid usage, 77 skipped because a prerequisite is missing.
@@ -30,12 +32,14 @@ const { values, positionals } = parseArgs({
     list: { type: "boolean", default: false },
     quick: { type: "boolean", default: false },
     minutes: { type: "string" },
+    network: { type: "string" },
     seed: { type: "string", default: process.env["BULRUSH_SEED"] ?? "1" },
     steps: { type: "string" },
     help: { type: "boolean", short: "h", default: false },
   },
 });
 const scenario = SCENARIOS.find(({ name }) => name === positionals[0]);
+const network = NETWORKS.find((name) => name === values.network);
 if (values.list || values.help) {
   process.stdout.write(values.list ? list() : HELP);
 } else if (scenario === undefined) {
@@ -51,6 +55,9 @@ if (values.list || values.help) {
   process.exitCode = 2;
 } else if (!/^\d+$/.test(values.seed)) {
   process.stderr.write(`--seed is '${values.seed}', expected a non-negative integer\n`);
+  process.exitCode = 2;
+} else if (values.network !== network) {
+  process.stderr.write(`--network is '${values.network}', expected one of ${NETWORKS.join(", ")}\n`);
   process.exitCode = 2;
 } else if (isInsideLab()) {
   prepareLab();
@@ -76,6 +83,7 @@ async function run(scenario: Scenario): Promise<number> {
       quick: values.quick,
       ...(values.steps !== undefined && { steps: Number(values.steps) }),
       ...(values.minutes !== undefined && { minutes: Number(values.minutes) }),
+      ...(network !== undefined && { network }),
       progress: (text) => process.stderr.write(`${text}\n`),
     });
     const seconds = Math.round((performance.now() - startedMs) / 100) / 10;

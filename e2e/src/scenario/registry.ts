@@ -3,6 +3,7 @@ import { agentKill } from "./agent-kill.ts";
 import { bareHost } from "./bare-host.ts";
 import { cluster } from "./cluster.ts";
 import { coldStart } from "./cold-start.ts";
+import { conformance } from "./conformance.ts";
 import { datastoreChurn } from "./datastore-churn.ts";
 import { datastoreDegraded } from "./datastore-degraded.ts";
 import { datastoreSame } from "./datastore-same.ts";
@@ -14,6 +15,7 @@ import { oracleKernel } from "./oracle-kernel.ts";
 import { oracleVxlan } from "./oracle-vxlan.ts";
 import { policyOnly } from "./policy-only.ts";
 import { randomKernel } from "./random-kernel.ts";
+import { realCluster } from "./real-cluster.ts";
 import { rollingRestart } from "./rolling-restart.ts";
 import { semanticsKernel } from "./semantics-kernel.ts";
 import type { Scenario } from "./scenario.ts";
@@ -50,4 +52,6 @@ export const SCENARIOS: readonly Scenario[] = [
   cluster,
   operations,
   soak,
+  realCluster,
+  conformance,
 ];

@@ -1,5 +1,6 @@
 import { skipWithoutNamespaces } from "@bulrush/netlink/testing";
 import { skipWithoutKube } from "../kube/binaries.ts";
+import type { Network } from "../real-cluster/install.ts";
 
 /** What a scenario is told. */
 export interface ScenarioOptions {
@@ -11,6 +12,8 @@ export interface ScenarioOptions {
   readonly steps?: number;
   /** How long it goes on, where that can be said; not in the short form. Default: the scenario's own. */
   readonly minutes?: number;
+  /** Limits a real-cluster scenario to one pod network. */
+  readonly network?: Network;
   /** Lines for people, on standard error. */
   readonly progress: (text: string) => void;
 }

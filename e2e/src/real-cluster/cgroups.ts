@@ -1,0 +1,113 @@
+/** Control groups for the cluster, on cgroup v1 (including hybrid and co-mounted controllers) and v2. See cgroups(7). */
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join, relative } from "node:path";
+
+const MOUNT_POINT = "/sys/fs/cgroup";
+/** The kubelet refuses to start on cgroup v2 without these. */
+const V2_CONTROLLERS = "+cpu +cpuset +memory +pids";
+
+/** A cgroup in one hierarchy. */
+export interface Hierarchy {
+  readonly directory: string;
+  /** As in /proc/PID/cgroup: `cpu,cpuacct` or `name=systemd` on v1, empty on v2. */
+  readonly controllers: string;
+}
+
+/**
+ * Chooses the parent of the cluster's cgroups from the contents of /proc/self/mountinfo and /proc/self/cgroup. On v1 it
+ * is the caller's cgroup, whose limits then apply. On v2 it is the root, because any other cgroup that has processes
+ * cannot pass controllers to its children.
+ */
+export function findHierarchies(mountinfo: string, membership: string): Hierarchy[] {
+  const mounts = [...mountinfo.matchAll(/^\S+ \S+ \S+ (\S+) (\S+) .* - (cgroup2?) \S+ (\S+)$/gm)].map(
+    ([, root = "", path = "", type, options = ""]) => ({ root, path, type, options: options.split(",") }),
+  );
+  if (mounts.some(({ type, path }) => type === "cgroup2" && path === MOUNT_POINT))
+    return [{ directory: MOUNT_POINT, controllers: "" }];
+  return [...membership.matchAll(/^\d+:([^:\n]+):(.*)$/gm)].flatMap(([, controllers = "", path = ""]) => {
+    const mount = mounts.find(({ options }) => controllers.split(",").every((name) => options.includes(name)));
+    return mount === undefined ? [] : [{ directory: join(mount.path, relative(mount.root, path)), controllers }];
+  });
+}
+
+/** One cgroup across all hierarchies. */
+export class Cgroup {
+  readonly #hierarchies: readonly Hierarchy[];
+
+  constructor(hierarchies: readonly Hierarchy[]) {
+    this.#hierarchies = hierarchies;
+  }
+
+  /** The cgroup below which this process creates clusters. */
+  static parent(): Cgroup {
+    const found = findHierarchies(
+      readFileSync("/proc/self/mountinfo", "utf8"),
+      readFileSync("/proc/self/cgroup", "utf8"),
+    );
+    if (found.length === 0) throw new Error(`Cannot start a cluster: no cgroups are mounted at ${MOUNT_POINT}`);
+    return new Cgroup(found);
+  }
+
+  get directories(): string[] {
+    return this.#hierarchies.map(({ directory }) => directory);
+  }
+
+  /** Names a child without creating it. */
+  child(name: string): Cgroup {
+    return new Cgroup(this.#hierarchies.map((parent) => ({ ...parent, directory: join(parent.directory, name) })));
+  }
+
+  create(): this {
+    for (const { directory, controllers } of this.#hierarchies) {
+      mkdirSync(directory);
+      // A new v1 cpuset is empty and accepts no process.
+      if (controllers.split(",").includes("cpuset"))
+        for (const file of ["cpuset.cpus", "cpuset.mems"])
+          writeFileSync(join(directory, file), readFileSync(join(directory, "..", file)));
+    }
+    return this;
+  }
+
+  /** Makes the controllers available to children on v2. The cgroup must have no processes of its own. */
+  delegate(): void {
+    try {
+      this.#write("cgroup.subtree_control", V2_CONTROLLERS);
+    } catch (cause) {
+      throw new Error(
+        `Cannot enable ${V2_CONTROLLERS} in ${this.directories.join()}: ${(cause as Error).message}. ` +
+          "In a container, run privileged and in the host's cgroup namespace.",
+        { cause },
+      );
+    }
+  }
+
+  /** Under contention, gives the cgroup as much CPU as `processes` ordinary processes. The default is one. */
+  setCpuWeight(processes: number): void {
+    this.#write("cpu.shares", 1024 * processes);
+    this.#write("cpu.weight", 100 * processes);
+  }
+
+  addProcess(pid: number): void {
+    this.#write("cgroup.procs", pid);
+  }
+
+  /** Shell commands that mount the same hierarchies inside a cgroup namespace. */
+  mountScript(): string {
+    if (this.#hierarchies[0]?.controllers === "") return `mount -t cgroup2 cgroup2 ${MOUNT_POINT}`;
+    const mounts = this.#hierarchies.flatMap(({ controllers }) => {
+      const name = controllers.replace("name=", "");
+      const aliases = name.includes(",") ? name.split(",") : [];
+      return [
+        `mount --mkdir -t cgroup -o ${controllers.replace(/^name=/, "none,name=")} cgroup ${MOUNT_POINT}/${name}`,
+        ...aliases.map((alias) => `ln -s ${name} ${MOUNT_POINT}/${alias}`),
+      ];
+    });
+    return [`mount -t tmpfs tmpfs ${MOUNT_POINT}`, ...mounts].join("\n");
+  }
+
+  /** Writes `file` in the hierarchies that have it. */
+  #write(file: string, value: string | number): void {
+    for (const directory of this.directories)
+      if (existsSync(join(directory, file))) writeFileSync(join(directory, file), String(value));
+  }
+}

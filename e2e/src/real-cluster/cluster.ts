@@ -1,0 +1,159 @@
+import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync } from "node:fs";
+import { basename, delimiter, join } from "node:path";
+import { CACHE, progress } from "./cache.ts";
+import { Cgroup } from "./cgroups.ts";
+import { startControlPlane } from "./control-plane.ts";
+import { DEADLINE_SECONDS, eventually } from "./eventually.ts";
+import { ClusterNode } from "./node.ts";
+import { quote, Sandbox } from "./sandbox.ts";
+import { runtimePackages } from "./tools.ts";
+
+/** A standard CNI plugin that the harness can configure as the cluster's existing network. */
+export type CniPlugin = "ptp" | "bridge";
+
+/**
+ * Removes the state directory ($0) and the cgroups ($@) once standard input closes. It is a separate process so that it
+ * also runs after a crash or SIGKILL. A cgroup cannot be removed until its processes have exited.
+ */
+const JANITOR = `
+  read -r _
+  for cgroup; do
+    while [ -d "$cgroup" ] && ! find "$cgroup" -depth -type d -delete; do
+      ((++attempts < 600)) || exit 1
+      sleep 0.1
+    done
+  done
+  rm -rf --one-file-system "$0"`;
+
+/** A dual-stack Kubernetes cluster in namespaces. It starts with no nodes, no CNI and no DNS. */
+export class Cluster {
+  readonly directory: string = mkdtempSync(join(CACHE, "cluster-"));
+  readonly controlPlane: Sandbox;
+  readonly nodes: ClusterNode[] = [];
+  readonly #cgroup = Cgroup.parent().child(`bulrush-${basename(this.directory)}`);
+  readonly #janitor = spawn("bash", ["-c", JANITOR, this.directory, ...this.#cgroup.directories], {
+    detached: true,
+    stdio: ["pipe", "ignore", "ignore"],
+  });
+  readonly #environment: Record<string, string>;
+  readonly #imageStore: string;
+  /** Commands that route each node's pod CIDRs to it, once `installCni()` has run. */
+  readonly #routes = new Map<ClusterNode, string>();
+
+  constructor(toolDirectories: readonly string[], imageStore: string) {
+    this.#imageStore = imageStore;
+    this.#environment = {
+      PATH: [...toolDirectories, process.env["PATH"]].join(delimiter),
+      HOME: this.directory,
+      KUBECONFIG: join(this.directory, "control-plane/admin.conf"),
+    };
+    this.controlPlane = new Sandbox(join(this.directory, "control-plane"), this.#environment);
+  }
+
+  async start(): Promise<void> {
+    progress(`Starting a control plane in ${this.directory}`);
+    Cgroup.parent().delegate();
+    this.#cgroup.create().delegate();
+    this.#cgroup.setCpuWeight(10);
+    await this.controlPlane.start(this.#cgroup.child("control-plane"));
+    await startControlPlane(this.controlPlane);
+  }
+
+  /** Ends all processes and removes all cgroups and files. */
+  async stop(): Promise<void> {
+    await Promise.all([this.controlPlane, ...this.nodes.map((node) => node.sandbox)].map((sandbox) => sandbox.stop()));
+    this.#janitor.stdin.end();
+    await once(this.#janitor, "exit");
+    assert.equal(this.#janitor.exitCode, 0, `Failed to remove ${this.directory} or its cgroups`);
+  }
+
+  /** Adds nodes named `node-1`, `node-2` and so on, and waits until they have registered. */
+  async addNodes(count: number): Promise<void> {
+    await Promise.all(Array.from({ length: count }, () => this.#addNode()));
+    await this.wait("create", "serviceaccount/default");
+  }
+
+  async #addNode(): Promise<void> {
+    const number = this.nodes.length + 1;
+    const sandbox = new Sandbox(join(this.directory, `node-${number}`), this.#environment);
+    const node = new ClusterNode(sandbox, 10 + number, this.controlPlane);
+    this.nodes.push(node);
+    progress(`Starting ${node.name}`);
+    await node.provision(this.#imageStore);
+    await node.boot(this.#cgroup, "");
+    await this.#podCidrs(node);
+  }
+
+  node(name: string): ClusterNode {
+    return this.nodes.find((node) => node.name === name) ?? assert.fail(`The cluster has no node ${name}`);
+  }
+
+  /** Cuts a node's power and boots it again. Does not wait for its pods. */
+  async reboot(node: ClusterNode): Promise<void> {
+    await node.powerOff();
+    await node.boot(this.#cgroup, this.#routesFrom(node));
+  }
+
+  /** Configures Debian's build of `plugin` on the nodes that lack it, with static routes between nodes, as kind does. */
+  async installCni(plugin: CniPlugin): Promise<void> {
+    const binaries = quote(join(await runtimePackages(), "usr/lib/cni"));
+    for (const node of this.nodes.filter((candidate) => !this.#routes.has(candidate))) {
+      const cidrs = await this.#podCidrs(node);
+      this.#routes.set(
+        node,
+        cidrs.map((cidr, family) => `ip route replace ${cidr} via ${node.addresses[family]}`).join("\n"),
+      );
+      const ipam = {
+        type: "host-local",
+        ranges: cidrs.map((subnet) => [{ subnet }]),
+        routes: [{ dst: "0.0.0.0/0" }, { dst: "::/0" }],
+      };
+      const plugins = [
+        { type: plugin, ipam, ...(plugin === "bridge" && { isGateway: true, hairpinMode: true }) },
+        { type: "portmap", capabilities: { portMappings: true } },
+      ];
+      node.sandbox.write("10-lab.conflist", { cniVersion: "0.4.0", name: "lab", plugins });
+      await node.sandbox.shell(`
+        install -D -t /opt/cni/bin ${binaries}/{${plugin},host-local,portmap,loopback}
+        install -D -m644 -t /etc/cni/net.d 10-lab.conflist`);
+    }
+    for (const node of this.nodes) await node.sandbox.shell(this.#routesFrom(node));
+    await this.controlPlane.shell(this.#routesFrom(undefined));
+    await this.wait("condition=Ready", "nodes", "--all");
+  }
+
+  #routesFrom(source: ClusterNode | undefined): string {
+    return [...this.#routes].flatMap(([node, routes]) => (node === source ? [] : [routes])).join("\n");
+  }
+
+  #podCidrs({ name }: ClusterNode): Promise<string[]> {
+    return eventually(`${name} to register`, async () => {
+      const { spec } = await this.get<{ spec: { podCIDRs?: string[] } }>("node", name);
+      return spec.podCIDRs ?? assert.fail("no pod CIDRs");
+    });
+  }
+
+  kubectl(...args: string[]): Promise<string> {
+    return this.controlPlane.run(["kubectl", ...args]);
+  }
+
+  /** `kubectl get`, parsed. */
+  async get<T>(...args: string[]): Promise<T> {
+    return JSON.parse(await this.kubectl("get", "--output=json", ...args)) as T;
+  }
+
+  /** `kubectl wait --for=CONDITION`. */
+  async wait(condition: string, ...args: string[]): Promise<void> {
+    await this.kubectl("wait", `--for=${condition}`, `--timeout=${DEADLINE_SECONDS}s`, ...args);
+  }
+
+  async apply(...items: object[]): Promise<void> {
+    await this.controlPlane.run(
+      ["kubectl", "apply", "-f", "-"],
+      JSON.stringify({ apiVersion: "v1", kind: "List", items }),
+    );
+  }
+}

@@ -1,0 +1,72 @@
+import { CONTROL_PLANE, configureDeviceScript, POD_CIDRS, SERVICE_CIDRS } from "./addresses.ts";
+import { eventually } from "./eventually.ts";
+import type { Sandbox } from "./sandbox.ts";
+import { KUBERNETES_VERSION } from "./tools.ts";
+
+/** Returns a kubeconfig with a client certificate from the cluster's CA. */
+export function issueKubeconfig(controlPlane: Sandbox, user: string, ...groups: string[]): Promise<string> {
+  const identity = [`--client-name=${user}`, ...groups.map((group) => `--org=${group}`)];
+  return controlPlane.run(["kubeadm", "kubeconfig", "user", "--config=kubeadm.yaml", ...identity]);
+}
+
+async function createCertificates(sandbox: Sandbox): Promise<void> {
+  sandbox.write(
+    "kubeadm.yaml",
+    `apiVersion: kubeadm.k8s.io/v1beta4
+kind: InitConfiguration
+localAPIEndpoint: {advertiseAddress: ${CONTROL_PLANE[0]}}
+nodeRegistration: {criSocket: "unix:///nonexistent"}
+---
+apiVersion: kubeadm.k8s.io/v1beta4
+kind: ClusterConfiguration
+kubernetesVersion: v${KUBERNETES_VERSION}
+certificatesDir: ${sandbox.directory}/pki
+encryptionAlgorithm: ECDSA-P256
+networking: {serviceSubnet: "${SERVICE_CIDRS.join()}"}
+`,
+  );
+  await sandbox.shell("kubeadm init phase certs all --config=kubeadm.yaml");
+  sandbox.write("admin.conf", await issueKubeconfig(sandbox, "admin", "system:masters"));
+}
+
+/** Starts etcd, the API server, the controller manager and the scheduler, and creates the bridge `br0` for nodes. */
+export async function startControlPlane(sandbox: Sandbox): Promise<void> {
+  await sandbox.shell(`
+    ip link add br0 address 02:00:00:00:77:01 type bridge mcast_snooping 0
+    ${configureDeviceScript("br0", CONTROL_PLANE)}
+    ip route add default dev br0  # kubeadm requires a default route
+    echo 0 >/proc/sys/net/ipv4/ip_forward  # traffic between nodes must not depend on this host`);
+  sandbox.daemon("etcd", ["--data-dir=etcd", "--unsafe-no-fsync"]);
+  await createCertificates(sandbox);
+  sandbox.daemon("kube-apiserver", [
+    "--etcd-servers=http://127.0.0.1:2379",
+    `--advertise-address=${CONTROL_PLANE[0]}`,
+    "--client-ca-file=pki/ca.crt",
+    "--tls-cert-file=pki/apiserver.crt",
+    "--tls-private-key-file=pki/apiserver.key",
+    "--kubelet-client-certificate=pki/apiserver-kubelet-client.crt",
+    "--kubelet-client-key=pki/apiserver-kubelet-client.key",
+    "--kubelet-preferred-address-types=InternalIP",
+    "--service-account-issuer=https://kubernetes.default.svc",
+    "--service-account-key-file=pki/sa.pub",
+    "--service-account-signing-key-file=pki/sa.key",
+    `--service-cluster-ip-range=${SERVICE_CIDRS.join()}`,
+    "--authorization-mode=Node,RBAC",
+    "--enable-admission-plugins=NodeRestriction",
+    "--allow-privileged",
+  ]);
+  await eventually("the API server", () => sandbox.shell("kubectl get --raw /readyz"));
+  const common = ["--kubeconfig=admin.conf", "--leader-elect=false", "--secure-port=0"];
+  sandbox.daemon("kube-scheduler", common);
+  sandbox.daemon("kube-controller-manager", [
+    ...common,
+    "--root-ca-file=pki/ca.crt",
+    "--service-account-private-key-file=pki/sa.key",
+    "--flex-volume-plugin-dir=volume-plugins",
+    "--allocate-node-cidrs",
+    `--cluster-cidr=${POD_CIDRS.join()}`,
+  ]);
+  await sandbox.shell(
+    "kubectl create clusterrolebinding kubelet-api --clusterrole=system:kubelet-api-admin --user=kube-apiserver-kubelet-client",
+  );
+}

@@ -1,0 +1,62 @@
+/** Checks that a healthy install is quiet: no warning, no restart, no alert. */
+import assert from "node:assert/strict";
+import { join } from "node:path";
+import { progress, REPOSITORY } from "./cache.ts";
+import type { Cluster } from "./cluster.ts";
+import { eventually } from "./eventually.ts";
+import { BULRUSH_PODS } from "./install.ts";
+
+/** Fails if a current Typha or agent pod has restarted or has logged anything but an info line. */
+export async function expectQuietLogs(cluster: Cluster): Promise<void> {
+  const lines = (await cluster.kubectl("logs", ...BULRUSH_PODS, "--tail=-1", "--prefix")).split("\n");
+  const warnings = lines.filter((line) => !line.includes('"level":"info"'));
+  assert(warnings.length === 0, `A healthy install logged:\n${warnings.join("\n")}`);
+  const restarts = await cluster.kubectl("get", "pods", ...BULRUSH_PODS, "--output=jsonpath={..restartCount}");
+  assert.match(restarts, /^0( 0)*$/, `Bulrush containers restarted: ${restarts}`);
+}
+
+/** Starts Prometheus with the chart's alert rules. It discovers its targets from the chart's annotated Services. */
+export function startPrometheus({ controlPlane }: Cluster): void {
+  controlPlane.write("prometheus.yaml", {
+    global: { scrape_interval: "2s", evaluation_interval: "2s" },
+    rule_files: [join(REPOSITORY, "deploy/helm/bulrush/files/alerts.yaml")],
+    scrape_configs: [
+      {
+        job_name: "services",
+        kubernetes_sd_configs: [{ role: "endpoints", kubeconfig_file: "admin.conf" }],
+        relabel_configs: [
+          {
+            source_labels: ["__meta_kubernetes_service_annotation_prometheus_io_scrape"],
+            regex: "true",
+            action: "keep",
+          },
+          { source_labels: ["__meta_kubernetes_endpoint_port_name"], regex: "metrics", action: "keep" },
+          { source_labels: ["__meta_kubernetes_pod_label_k8s_app"], target_label: "job" },
+        ],
+      },
+    ],
+  });
+  controlPlane.daemon("prometheus", ["--config.file=prometheus.yaml", "--web.listen-address=127.0.0.1:9090"]);
+}
+
+/** Waits for a 20-second window in which every pod was scraped and no alert was pending. None may ever have fired. */
+export async function expectNoAlerts(cluster: Cluster): Promise<void> {
+  progress("Checking Prometheus for alerts");
+  const query = async (expression: string): Promise<string[]> => {
+    const output = await cluster.controlPlane.run([
+      "promtool",
+      "query",
+      "instant",
+      "http://127.0.0.1:9090",
+      expression,
+    ]);
+    return output.split("\n").filter((line) => line !== "");
+  };
+  await eventually("Prometheus to scrape every pod with no pending alert", async () => {
+    const pods = (await cluster.kubectl("get", "pods", ...BULRUSH_PODS, "--output=name")).split("\n");
+    const scraped = await query("min_over_time(up[20s]) == 1 and up offset 20s");
+    assert.equal(scraped.length, pods.length, `only these targets are up: ${scraped.join()}`);
+    assert.deepEqual(await query("count_over_time(ALERTS[20s])"), []);
+  });
+  assert.deepEqual(await query('count_over_time(ALERTS{alertstate="firing"}[1h])'), []);
+}

@@ -1,0 +1,38 @@
+import type { Cluster, CniPlugin } from "./cluster.ts";
+import { DEADLINE_SECONDS } from "./eventually.ts";
+import { followGuide } from "./guide.ts";
+
+/** Who provides the pod network: an existing CNI plugin, or Bulrush with `networking.enabled`. */
+export type Network = CniPlugin | "bulrush";
+
+export const NETWORKS: readonly Network[] = ["ptp", "bridge", "bulrush"];
+
+/** kubectl arguments that select Typha's and the agents' pods. */
+export const BULRUSH_PODS: readonly string[] = [
+  "--namespace=kube-system",
+  "--selector=k8s-app in (calico-typha,bulrush-agent)",
+];
+
+/** The `skip` of a scenario that starts a cluster. */
+export function skipWithoutRoot(): string | false {
+  return process.getuid?.() !== 0 && "the real cluster needs root";
+}
+
+/** Adds nodes, with the CNI plugin if the network has one. */
+export async function addNodes(cluster: Cluster, network: Network, count: number): Promise<void> {
+  await cluster.addNodes(count);
+  if (network !== "bulrush") await cluster.installCni(network);
+}
+
+/** Installs Bulrush and runs `helm test`, as the guide describes. */
+export async function install(cluster: Cluster, network: Network): Promise<void> {
+  await followGuide(cluster, network === "bulrush" ? "install-networking" : "install");
+  await followGuide(cluster, "verify");
+  await cluster.wait("condition=Ready", "nodes", "--all");
+}
+
+/** Waits until every Typha and agent pod is up to date and available. */
+export async function waitForRollout(cluster: Cluster): Promise<void> {
+  for (const workload of ["deployment/calico-typha", "daemonset/bulrush-agent"])
+    await cluster.kubectl("rollout", "status", "--namespace=kube-system", `--timeout=${DEADLINE_SECONDS}s`, workload);
+}

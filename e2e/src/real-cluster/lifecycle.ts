@@ -1,0 +1,133 @@
+/** Upgrade, drain, reboot and uninstall. Each expects a two-node cluster with Bulrush and the workloads running. */
+import assert from "node:assert/strict";
+import { progress } from "./cache.ts";
+import type { Cluster } from "./cluster.ts";
+import { DEADLINE_SECONDS, eventually } from "./eventually.ts";
+import { followGuide } from "./guide.ts";
+import { UPGRADE_TAG } from "./images.ts";
+import { BULRUSH_PODS, type Network, waitForRollout } from "./install.ts";
+import { assertOutcomes, expectTraffic, listPaths, probePaths } from "./traffic.ts";
+import { createPods, isolate, type Policy, pod, setPolicy } from "./workloads.ts";
+
+/** Sets the policy and waits until every path follows it. Returns the number of paths. */
+export async function enforce(cluster: Cluster, policy: Policy): Promise<number> {
+  await setPolicy(cluster, policy);
+  return await expectTraffic(cluster, policy);
+}
+
+/**
+ * Replaces every Bulrush pod with `helm upgrade FLAGS`. No denied connection may succeed, no allowed one may fail, and
+ * the certificates must stay the same. Returns the number of connections tried.
+ */
+export async function upgradeUnderTraffic(cluster: Cluster, flags: string): Promise<number> {
+  const certificates = (): Promise<string> =>
+    cluster.kubectl(
+      "get",
+      "--namespace=kube-system",
+      "secret/typha-certs",
+      "secret/node-certs",
+      "--output=jsonpath={..data}",
+    );
+  const before = await certificates();
+  await enforce(cluster, "allow");
+  const results = await probePaths(await listPaths(cluster), async () => {
+    await followGuide(cluster, "upgrade", flags);
+    await waitForRollout(cluster);
+    await eventually("the old pods to terminate", async () => {
+      const images = await cluster.kubectl("get", "pods", ...BULRUSH_PODS, "--output=jsonpath={..containers[*].image}");
+      for (const image of images.split(" ")) assert(image.endsWith(`:${UPGRADE_TAG}`), `${image} is still running`);
+    });
+    await followGuide(cluster, "verify");
+  });
+  assert(before !== "" && before === (await certificates()), "The upgrade changed the certificates");
+  return assertOutcomes(results, (outcome, path) => outcome === path.expected.allow);
+}
+
+/** Drains the node that runs Typha. The agents must find the new Typha and learn about new pods and policy from it. */
+export async function drainTyphaNode(cluster: Cluster): Promise<void> {
+  const typha = ["--namespace=kube-system", "--selector=k8s-app=calico-typha"];
+  const node = await cluster.kubectl("get", "pods", ...typha, "--output=jsonpath={.items[0].spec.nodeName}");
+  progress(`Draining ${node}`);
+  // The workloads have no controller and would need --force. Bulrush's own pods must not.
+  await cluster.kubectl("delete", "pods", `--field-selector=spec.nodeName=${node}`);
+  await cluster.kubectl("drain", node, "--ignore-daemonsets", `--timeout=${DEADLINE_SECONDS}s`);
+  await waitForRollout(cluster);
+  await cluster.kubectl("uncordon", node);
+  await createPods(cluster);
+  await enforce(cluster, "deny");
+  await enforce(cluster, "allow");
+}
+
+/**
+ * Cuts node-1's power `count` times. Denied connections to the server are tried throughout, and an isolated pod on the
+ * node tries to connect out from the moment it starts. None may succeed. Returns the number of inbound attempts.
+ */
+export async function rebootUnderTraffic(cluster: Cluster, count: number): Promise<number> {
+  const node = cluster.node("node-1");
+  const dialKubelet = `while :; do nc -w 1 ${node.addresses[0]} 10250 </dev/null >/dev/null 2>&1 && echo open || echo closed; sleep 0.2; done`;
+  const dialerLog = (lastLine: string, restarts: number): Promise<string> =>
+    eventually(`the dialer to log "${lastLine}"`, async () => {
+      assert.equal(await cluster.kubectl("get", "pod/dialer", "--output=jsonpath={..restartCount}"), String(restarts));
+      const log = await cluster.kubectl("logs", "dialer");
+      assert(log.endsWith(lastLine), log);
+      return log;
+    });
+  await cluster.apply(pod("dialer", node.name, { command: ["sh", "-c", dialKubelet] }));
+  await dialerLog("open", 0);
+  await cluster.apply(isolate("dialer"));
+  await dialerLog("closed", 0);
+  await enforce(cluster, "allow");
+
+  let attempts = 0;
+  for (let reboot = 1; reboot <= count; reboot++) {
+    progress(`Rebooting ${node.name} (${reboot} of ${count})`);
+    const denied = (await listPaths(cluster)).filter(
+      (path) => path.expected.allow === "dropped" && path.source.node !== node.name,
+    );
+    const results = await probePaths(denied, async () => {
+      await cluster.reboot(node);
+      assert(!(await dialerLog("closed", reboot)).includes("open"), "An isolated pod connected out after the reboot");
+      await expectTraffic(cluster, "allow");
+      await waitForRollout(cluster);
+    });
+    // While the node is down, connections are also refused or unreachable.
+    attempts += assertOutcomes(results, (outcome) => outcome !== "open" && outcome !== "broken");
+  }
+  await cluster.kubectl("delete", "pod/dialer", "networkpolicy/dialer");
+  return attempts;
+}
+
+/** Lists a node's kernel objects and files. The kubelet creates the empty hostPath directories, so they do not count. */
+const NODE_INVENTORY = `
+  nft list tables; ip -brief link
+  for family in -4 -6; do ip -N $family route show table all; ip -N $family rule; done
+  shopt -s nullglob
+  find /etc/cni /opt/cni /{run,var/lib,var/log}/{calico,bulrush}* ! -type d`;
+
+/** Uninstalls under a deny policy. Nothing of Bulrush may remain, and new pods must work on every path. */
+export async function uninstall(cluster: Cluster, network: Network): Promise<void> {
+  await enforce(cluster, "deny");
+  await followGuide(cluster, "uninstall");
+  const ours = network === "bulrush" ? /cali|bulrush|proto 80|\/cni\// : /cali|bulrush|proto 80/;
+  for (const node of cluster.nodes) {
+    const left = (await node.sandbox.shell(NODE_INVENTORY)).split("\n").filter((line) => ours.test(line));
+    assert(left.length === 0, `The uninstall left on ${node.name}:\n${left.join("\n")}`);
+  }
+  const nodeState = await cluster.kubectl("get", "nodes", "--output=jsonpath={..annotations}{..conditions}");
+  assert.doesNotMatch(nodeState, /calico|bulrush/i);
+  await eventually("the release's objects to be deleted", async () => {
+    const kinds = "all,secrets,configmaps,serviceaccounts,pdb,roles,rolebindings,clusterroles,clusterrolebindings";
+    const names = await cluster.kubectl("get", "--namespace=kube-system", kinds, "--output=name");
+    assert.deepEqual(
+      names.split("\n").filter((name) => /calico|bulrush|typha|node-certs/.test(name)),
+      [],
+    );
+  });
+
+  progress("Checking new pods after the uninstall");
+  if (network === "bulrush") await cluster.installCni("ptp");
+  else await expectTraffic(cluster, "none");
+  await cluster.kubectl("delete", "pods", "--all");
+  await createPods(cluster);
+  await expectTraffic(cluster, "none");
+}

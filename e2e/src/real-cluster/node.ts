@@ -1,0 +1,166 @@
+import { randomUUID } from "node:crypto";
+import { mkdirSync } from "node:fs";
+import { basename, join } from "node:path";
+import { execa } from "execa";
+import { CONTROL_PLANE, configureDeviceScript, type DualStack, hostAddresses, POD_CIDRS } from "./addresses.ts";
+import type { Cgroup } from "./cgroups.ts";
+import { issueKubeconfig } from "./control-plane.ts";
+import { eventually } from "./eventually.ts";
+import { BUSYBOX_IMAGE, cloneImageStore } from "./images.ts";
+import type { Sandbox } from "./sandbox.ts";
+
+export type ProxyMode = "iptables" | "nftables";
+
+/** The kubelet would set these for the whole machine. Each node sees plain files that already have the values. */
+const KUBELET_SYSCTLS = {
+  "vm/overcommit_memory": 1,
+  "vm/panic_on_oom": 0,
+  "kernel/panic": 10,
+  "kernel/panic_on_oops": 1,
+  "kernel/keys/root_maxkeys": 1_000_000,
+  "kernel/keys/root_maxbytes": 25_000_000,
+};
+
+const CONTAINERD_CONFIG = `version = 2
+[plugins."io.containerd.grpc.v1.cri"]
+  sandbox_image = "${BUSYBOX_IMAGE}"
+  restrict_oom_score_adj = true  # lowering OOM scores needs CAP_SYS_RESOURCE
+  disable_apparmor = true
+[plugins."io.containerd.grpc.v1.cri".cni]
+  bin_dir = "/opt/cni/bin"
+  conf_dir = "/etc/cni/net.d"
+`;
+
+const KUBELET_CONFIG = {
+  apiVersion: "kubelet.config.k8s.io/v1beta1",
+  kind: "KubeletConfiguration",
+  cgroupDriver: "cgroupfs",
+  failCgroupV1: false,
+  failSwapOn: false,
+  // Fail instead of writing a machine-wide sysctl that KUBELET_SYSCTLS lacks.
+  protectKernelDefaults: true,
+  oomScoreAdj: 0,
+  // The disk is the machine's; its usage must not evict pods or delete images.
+  imageGCHighThresholdPercent: 100,
+  evictionHard: { "nodefs.available": "0%", "imagefs.available": "0%", "nodefs.inodesFree": "0%" },
+  volumePluginDir: "/var/lib/kubelet/volume-plugins",
+  nodeStatusUpdateFrequency: "3s",
+  nodeStatusReportFrequency: "5m",
+  resolvConf: "",
+  clusterDomain: "cluster.local",
+  clusterDNS: ["10.96.0.10"],
+};
+
+/** A Kubernetes node: containerd, kubelet and kube-proxy in a sandbox. Its `disk` directory survives reboots. */
+export class ClusterNode {
+  readonly name: string;
+  readonly addresses: DualStack;
+  readonly sandbox: Sandbox;
+  readonly #host: number;
+  readonly #controlPlane: Sandbox;
+  #proxyMode: ProxyMode = "iptables";
+  #boots = 0;
+
+  /** `host` is the node's number on the node network, from 10 to 99. */
+  constructor(sandbox: Sandbox, host: number, controlPlane: Sandbox) {
+    this.name = basename(sandbox.directory);
+    this.addresses = hostAddresses(host);
+    this.sandbox = sandbox;
+    this.#host = host;
+    this.#controlPlane = controlPlane;
+  }
+
+  /** Writes the node's images, credentials and configuration. */
+  async provision(imageStore: string): Promise<void> {
+    const { sandbox } = this;
+    mkdirSync(join(sandbox.directory, "disk/var/lib"), { recursive: true });
+    await cloneImageStore(imageStore, join(sandbox.directory, "disk/var/lib/containerd"));
+    sandbox.write(
+      "kubelet.conf",
+      await issueKubeconfig(this.#controlPlane, `system:node:${this.name}`, "system:nodes"),
+    );
+    sandbox.write("kube-proxy.conf", await issueKubeconfig(this.#controlPlane, "system:kube-proxy"));
+    sandbox.write("containerd.toml", CONTAINERD_CONFIG);
+    const clientCAFile = join(this.#controlPlane.directory, "pki/ca.crt");
+    sandbox.write("kubelet.yaml", { ...KUBELET_CONFIG, authentication: { x509: { clientCAFile } } });
+  }
+
+  /** Boots with an empty network namespace, an empty /run and a new boot ID. `routes` runs before any service starts. */
+  async boot(parent: Cgroup, routes: string): Promise<void> {
+    // The kubelet would stall on the previous boot's cgroups, so each boot has its own.
+    const cgroup = parent.child(`${this.name}-boot-${++this.#boots}`);
+    await this.sandbox.start(cgroup);
+    await this.#mountFileSystems(cgroup);
+    await this.#connect();
+    await this.sandbox.shell(routes);
+    this.sandbox.daemon("containerd", ["--config=containerd.toml"]);
+    await eventually(`containerd on ${this.name}`, () => this.sandbox.shell("ctr version"));
+    this.sandbox.daemon("kubelet", [
+      "--config=kubelet.yaml",
+      "--kubeconfig=kubelet.conf",
+      `--node-ip=${this.addresses.join()}`,
+    ]);
+    await this.#startProxy();
+  }
+
+  /** Cuts the power. The link goes first, because lingering sockets can keep the old network namespace alive. */
+  async powerOff(): Promise<void> {
+    await this.sandbox.shell("ip link delete eth0");
+    await this.sandbox.stop();
+  }
+
+  /** Restarts kube-proxy in another mode. It removes the previous mode's rules itself. */
+  async setProxyMode(mode: ProxyMode): Promise<void> {
+    if (mode === this.#proxyMode) return;
+    this.#proxyMode = mode;
+    await this.sandbox.shell('pid=$(<kube-proxy.pid); kill "$pid"; tail --pid "$pid" -s 0.1 -f /dev/null');
+    await this.#startProxy();
+  }
+
+  async #startProxy(): Promise<void> {
+    this.sandbox.daemon("kube-proxy", [
+      "--kubeconfig=kube-proxy.conf",
+      `--proxy-mode=${this.#proxyMode}`,
+      `--cluster-cidr=${POD_CIDRS.join()}`,
+      "--oom-score-adj=0",
+      // The size of the conntrack table is machine-wide.
+      "--conntrack-max-per-core=0",
+    ]);
+    const check = this.#proxyMode === "iptables" ? "iptables -t nat -S KUBE-SERVICES" : "nft list table ip kube-proxy";
+    await eventually(`kube-proxy on ${this.name}`, () => this.sandbox.shell(check));
+  }
+
+  async #mountFileSystems(cgroup: Cgroup): Promise<void> {
+    const sysctls = Object.entries({ ...KUBELET_SYSCTLS, "kernel/random/boot_id": randomUUID() });
+    await this.sandbox.shell(`
+      mount -t tmpfs tmpfs /run
+      umount --lazy /sys
+      mount -t sysfs -o ro sysfs /sys
+      ${cgroup.mountScript()}
+      shadow() { file=$(mktemp -p /run); echo "$2" >"$file"; mount --bind "$file" "/proc/sys/$1"; }
+      ${sysctls.map(([name, value]) => `shadow ${name} ${value}`).join("\n")}
+      # Overlays let us create mount points without writing to the machine's directories.
+      for path in /etc /opt; do
+        mkdir -p /run/overlay$path/{upper,work}
+        mount -t overlay -o lowerdir=$path,upperdir=/run/overlay$path/upper,workdir=/run/overlay$path/work overlay $path
+      done
+      echo "127.0.0.1 localhost" >/etc/hosts
+      for path in /var/lib /var/log /etc/cni /opt/cni; do
+        mkdir -p disk$path $path
+        mount --bind disk$path $path
+      done
+      # The kubelet needs shared mounts. unshare has already disconnected them from the machine's.
+      mount --make-rshared /`);
+  }
+
+  async #connect(): Promise<void> {
+    const peer = ["name", "eth0", "address", `02:00:00:00:77:${this.#host}`, "netns", this.sandbox.pid];
+    await execa`nsenter --net --target ${this.#controlPlane.pid} ip link add ${this.name} up master br0 type veth peer ${peer}`;
+    await this.sandbox.shell(`
+      ${configureDeviceScript("eth0", this.addresses)}
+      ${CONTROL_PLANE.map((gateway) => `ip route add default via ${gateway}`).join("\n")}
+      cd /proc/sys/net
+      test -d bridge || { echo "br_netfilter is not loaded. Run: modprobe br_netfilter" >&2; exit 1; }
+      echo 1 | tee ipv4/ip_forward ipv6/conf/all/forwarding bridge/bridge-nf-call-ip{,6}tables`);
+  }
+}

@@ -1,0 +1,89 @@
+/** The pods, Service and policies that the `real-cluster` scenario probes. All are in the default namespace. */
+import { configureDeviceScript, type DualStack, hostAddresses } from "./addresses.ts";
+import type { Cluster } from "./cluster.ts";
+import { BUSYBOX_IMAGE, REGISTRY, UPGRADE_TAG } from "./images.ts";
+
+export const SERVER_PORT = 8080;
+export const HOST_PORT = 8081;
+export const NODE_PORT = 30_080;
+export const CLUSTER_IPS: DualStack = ["10.96.0.80", "fd00:96::80"];
+/** A second client outside the cluster. Unlike the control plane's own addresses, the allow policy admits it. */
+export const OUTSIDE_FRIEND: DualStack = hostAddresses(2);
+
+const ECHO_SERVER = `net.createServer((socket) => socket.on("error", () => {}).pipe(socket)).listen(${SERVER_PORT})`;
+
+/** A pod with one container, BusyBox by default. Its `app` label is its name without a numeric suffix. */
+export function pod(name: string, node: string, container: object = {}): object {
+  return {
+    apiVersion: "v1",
+    kind: "Pod",
+    metadata: { name, labels: { app: name.replace(/-\d+$/, "") } },
+    spec: {
+      nodeSelector: { "kubernetes.io/hostname": node },
+      terminationGracePeriodSeconds: 1,
+      containers: [{ name: "main", image: BUSYBOX_IMAGE, resources: { requests: { cpu: "50m" } }, ...container }],
+    },
+  };
+}
+
+/** Creates whichever are missing of `server` on node-1, and `friend-N` and `stranger-N` on node-N. Waits until Ready. */
+export async function createPods(cluster: Cluster): Promise<void> {
+  await cluster.apply(
+    pod("server", "node-1", {
+      // Used only for its Node.js.
+      image: `${REGISTRY}/bulrush-typha:${UPGRADE_TAG}`,
+      command: ["node", "-e", ECHO_SERVER],
+      ports: [{ name: "echo", containerPort: SERVER_PORT, hostPort: HOST_PORT }],
+      readinessProbe: { tcpSocket: { port: "echo" }, periodSeconds: 1, timeoutSeconds: 5 },
+    }),
+    ...cluster.nodes.flatMap(({ name }) => ["friend", "stranger"].map((app) => pod(name.replace("node", app), name))),
+  );
+  await cluster.wait("condition=Ready", "pods", "--all");
+}
+
+/** Creates the pods, the Service in front of `server`, and an echo server outside the cluster. */
+export async function deployWorkloads(cluster: Cluster): Promise<void> {
+  await cluster.controlPlane.shell(configureDeviceScript("br0", OUTSIDE_FRIEND));
+  cluster.controlPlane.daemon(process.execPath, ["-e", ECHO_SERVER]);
+  await cluster.apply({
+    apiVersion: "v1",
+    kind: "Service",
+    metadata: { name: "server" },
+    spec: {
+      type: "NodePort",
+      ipFamilyPolicy: "RequireDualStack",
+      clusterIP: CLUSTER_IPS[0],
+      clusterIPs: CLUSTER_IPS,
+      selector: { app: "server" },
+      ports: [{ port: 80, targetPort: "echo", nodePort: NODE_PORT }],
+    },
+  });
+  await createPods(cluster);
+}
+
+/** A NetworkPolicy that isolates the pods of `app` in both directions, except for `rules`. */
+export function isolate(app: string, rules: object = {}): object {
+  return {
+    apiVersion: "networking.k8s.io/v1",
+    kind: "NetworkPolicy",
+    metadata: { name: app },
+    spec: { podSelector: { matchLabels: { app } }, policyTypes: ["Ingress", "Egress"], ...rules },
+  };
+}
+
+/** The policy on `server`. */
+export type Policy = "none" | "deny" | "allow";
+
+const appPeer = (app: string): object => ({ podSelector: { matchLabels: { app } } });
+const hostPeers = ([ipv4, ipv6]: DualStack): object[] =>
+  [`${ipv4}/32`, `${ipv6}/128`].map((cidr) => ({ ipBlock: { cidr } }));
+
+const ALLOW_RULES = {
+  ingress: [{ from: [appPeer("friend"), appPeer("server"), ...hostPeers(OUTSIDE_FRIEND)], ports: [{ port: "echo" }] }],
+  egress: [{ to: [appPeer("server"), ...hostPeers(OUTSIDE_FRIEND)] }],
+};
+
+export async function setPolicy(cluster: Cluster, policy: Policy): Promise<void> {
+  if (policy === "none") await cluster.kubectl("delete", "networkpolicy/server", "--ignore-not-found");
+  else await cluster.apply(isolate("server", policy === "allow" ? ALLOW_RULES : {}));
+}
