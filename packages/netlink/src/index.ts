@@ -67,3 +67,4 @@ export type {
 } from "./wireguard/wireguard.ts";
 export { errnoName } from "./system/errno.ts";
 export { bindFd, closeFd, openSocketFd, SOCKET, type SocketFdOptions } from "./system/socket-fd.ts";
+export { type LegacyTable, readLegacyTable } from "./system/legacy-iptables.ts";

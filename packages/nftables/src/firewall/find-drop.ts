@@ -1,0 +1,88 @@
+import type { Verdict } from "../statement.ts";
+import type { ForwardChain, Probe } from "./forward-chain.ts";
+import { RuleEvaluator } from "./rule-evaluator.ts";
+
+/** A probe that a chain certainly drops or rejects. */
+export interface Drop<P extends Probe = Probe> {
+  readonly probe: P;
+  /** The rule that drops it, numbered from 1. Undefined if the chain's policy does. */
+  readonly rule: RulePosition | undefined;
+}
+
+interface RulePosition {
+  readonly chain: string;
+  readonly number: number;
+}
+
+/** The best that can happen to a probe in a chain. A position means that the probe is dropped there. */
+type Outcome = "accept" | "return" | RulePosition;
+
+/** Once this many rules have been evaluated, the remaining probes are skipped. */
+const MAX_EVALUATIONS = 100_000;
+
+/**
+ * Returns the first probe that the chain certainly drops. A condition that cannot be evaluated (an ipset, a rate limit)
+ * is resolved in the probe's favor. Chains named in `skip` are treated as empty and are not read.
+ */
+export function findDrop<P extends Probe>(chain: ForwardChain, probes: readonly P[], skip: ReadonlySet<string>): Drop<P> | undefined {
+  let evaluations = 0;
+  for (const probe of probes) {
+    if (chain.family === (probe.family === 4 ? "ip6" : "ip")) continue;
+    const walk = new ChainWalk(chain, probe, skip);
+    const outcome = walk.enter(chain.name);
+    if (typeof outcome === "object") return { probe, rule: outcome };
+    if (outcome === "return" && chain.policy === "drop") return { probe, rule: undefined };
+    evaluations += walk.evaluations;
+    if (evaluations > MAX_EVALUATIONS) break;
+  }
+  return undefined;
+}
+
+/** Follows one probe through a table, evaluating each chain at most once. */
+class ChainWalk {
+  evaluations = 0;
+  readonly #table: ForwardChain;
+  readonly #evaluator: RuleEvaluator;
+  readonly #outcomes = new Map<string, Outcome>();
+
+  constructor(table: ForwardChain, probe: Probe, skip: ReadonlySet<string>) {
+    this.#table = table;
+    this.#evaluator = new RuleEvaluator(table, probe);
+    for (const chain of skip) this.#outcomes.set(chain, "return");
+  }
+
+  enter(chain: string): Outcome {
+    const known = this.#outcomes.get(chain);
+    if (known !== undefined) return known;
+    // The kernel forbids loops, but chains read during a change can appear to form one.
+    this.#outcomes.set(chain, "accept");
+    const outcome = this.#run(chain);
+    this.#outcomes.set(chain, outcome);
+    return outcome;
+  }
+
+  #run(chain: string): Outcome {
+    let mayReturn = false;
+    for (const [index, rule] of this.#table.rules(chain).entries()) {
+      this.evaluations++;
+      const match = this.#evaluator.evaluate(rule);
+      if (match === undefined) continue;
+      const outcome = this.#follow(match.verdict, { chain, number: index + 1 });
+      if (outcome === undefined) continue;
+      if (outcome === "accept") return outcome;
+      mayReturn ||= outcome === "return";
+      if (match.certain) return mayReturn ? "return" : outcome;
+    }
+    return "return";
+  }
+
+  /** Returns undefined if the probe continues with the next rule. */
+  #follow(verdict: Verdict, position: RulePosition): Outcome | undefined {
+    if ("chain" in verdict) {
+      const outcome = this.enter(verdict.chain);
+      return outcome === "return" && verdict.kind === "jump" ? undefined : outcome;
+    }
+    if (verdict.kind === "continue") return undefined;
+    return verdict.kind === "drop" ? position : verdict.kind;
+  }
+}

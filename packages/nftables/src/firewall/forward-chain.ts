@@ -1,0 +1,50 @@
+import type { Expression } from "../expression/expression.ts";
+import type { KernelElement } from "../object/element-codec.ts";
+
+/** Names a base chain on the forward hook. */
+export interface ForwardChainRef {
+  readonly family: "ip" | "ip6" | "inet";
+  readonly table: string;
+  readonly name: string;
+}
+
+/** A forward chain written by any program. Rules and sets are read on demand, so the methods may throw a NetlinkError. */
+export interface ForwardChain extends ForwardChainRef {
+  /** iptables-nft counts as nftables. */
+  readonly backend: "nftables" | "iptables-legacy";
+  readonly policy: "accept" | "drop";
+  /** The rules of this chain or of another chain in its table. */
+  rules(chain: string): readonly FirewallRule[];
+  /** Looks up a key in a set of the table. `key` returns a key of the given length, or undefined if it is not known. */
+  lookup(set: string, key: (bytes: number) => Uint8Array | undefined): KernelElement | "absent" | "unknown";
+}
+
+export type FirewallRule = readonly (Expression | XtExtension)[];
+
+/** An iptables match or target. Both iptables backends use the same structures. */
+export interface XtExtension {
+  readonly name: "match" | "target";
+  /** For example "conntrack" or "REJECT". */
+  readonly extension: string;
+  readonly revision: number;
+  readonly info: Buffer;
+}
+
+/** The SYN of a forwarded TCP connection, with no mark and no NAT. It is evaluated, never sent. */
+export interface Probe {
+  readonly family: 4 | 6;
+  readonly from: ProbeEnd;
+  readonly to: ProbeEnd;
+}
+
+export interface ProbeEnd {
+  /** In network byte order. */
+  readonly address: Uint8Array;
+  readonly device: { readonly name: string; readonly index: number };
+}
+
+/** Source and destination port of a probe: one that no rule is likely to single out. */
+export const PROBE_PORT = 47_813;
+export const TCP_SYN = 2;
+/** The bit for state NEW, in nftables and iptables alike. */
+export const STATE_NEW = 8;

@@ -1,0 +1,128 @@
+import { AttributeReader, hasErrno, type MessageReader, type MessageWriter, NETLINK_NETFILTER, NetlinkSocket, readLegacyTable, writeNfgen } from "@bulrush/netlink";
+import type { ReadExpression } from "../expression/expression.ts";
+import { readChain, writeChain } from "../object/chain-codec.ts";
+import { type KernelElement, readElements, writeElements, writeElementsHead } from "../object/element-codec.ts";
+import { readRule, writeRulePlace } from "../object/rule-codec.ts";
+import { readSet, writeSetRef } from "../object/set-codec.ts";
+import { readIsAsleep, writeTable } from "../object/table-codec.ts";
+import { FAMILY_NUMBER, NFT_MSG } from "../wire/message-type.ts";
+import type { FirewallRule, ForwardChain, ForwardChainRef } from "./forward-chain.ts";
+import { legacyForwardChain } from "./legacy-chain.ts";
+
+/** Read-only access to the forward chains of a network namespace. Calls are synchronous and throw NetlinkError. */
+export interface FirewallReader {
+  /** Finds the nftables forward chains. The kernel cannot filter this listing, so its cost grows with all chains. */
+  list(): ForwardChainRef[];
+  /** Returns undefined if the chain does not exist, is not on the forward hook, or is in a dormant table. */
+  read(chain: ForwardChainRef): ForwardChain | undefined;
+  /** The FORWARD chains of iptables-legacy. */
+  readLegacy(): ForwardChain[];
+  close(): void;
+}
+
+/** Opens a reader for the calling thread's network namespace. The caller closes it. */
+export function openFirewallReader(): FirewallReader {
+  const socket = NetlinkSocket.open(NETLINK_NETFILTER, {});
+  return {
+    list: () =>
+      (["ip", "ip6", "inet"] as const).flatMap((family) =>
+        socket.dump("List chains", NFT_MSG.GETCHAIN, (writer) => writeNfgen(writer, FAMILY_NUMBER[family]), (message) => {
+          const { table, name, base } = readChain(message, family);
+          return base?.hook === "forward" ? { family, table, name } : undefined;
+        }),
+      ),
+    read: (chain) => readForwardChain(socket, chain),
+    readLegacy: () =>
+      ([4, 6] as const).flatMap((family) =>
+        (["filter", "mangle"] as const).flatMap((name) => {
+          const table = readLegacyTable(family, name);
+          if (table === undefined) return [];
+          const chain = legacyForwardChain(family, name, table);
+          return [{ ...chain, rules: cached((other) => chain.rules(other)) }];
+        }),
+      ),
+    close: () => socket.close(),
+  };
+}
+
+type Build = (writer: MessageWriter) => void;
+
+function readForwardChain(socket: NetlinkSocket, { family, table, name }: ForwardChainRef): ForwardChain | undefined {
+  const op = `Read table ${family} ${table}`;
+  const inFamily = (build: Build): Build => (writer) => {
+    writeNfgen(writer, FAMILY_NUMBER[family]);
+    build(writer);
+  };
+  function get<T>(type: number, build: Build, decode: (message: MessageReader) => T): T | undefined {
+    let found: T | undefined;
+    try {
+      socket.request(op, type, 0, inFamily(build), (message) => {
+        found = decode(message);
+      });
+    } catch (error) {
+      if (!hasErrno(error, "ENOENT")) throw error;
+    }
+    return found;
+  }
+  function getElement(set: string, wanted: KernelElement): KernelElement | undefined {
+    const found: KernelElement[] = [];
+    const build: Build = (writer) => {
+      writeElementsHead(writer, table, set);
+      writeElements(writer, [wanted], 0);
+    };
+    try {
+      get(NFT_MSG.GETSETELEM, build, (message) => readElements(message, found));
+    } catch (error) {
+      // Kernels before 5.13 have no catch-all elements.
+      if (wanted.catchall !== true || !hasErrno(error, "EINVAL", "EOPNOTSUPP")) throw error;
+    }
+    return found[0];
+  }
+
+  const base = get(NFT_MSG.GETCHAIN, (writer) => writeChain(writer, family, table, name), (message) => readChain(message, family).base);
+  if (base?.hook !== "forward") return undefined;
+  if (get(NFT_MSG.GETTABLE, (writer) => writeTable(writer, table), readIsAsleep) !== false) return undefined;
+  const keyBytes = cached((set) => get(NFT_MSG.GETSET, (writer) => writeSetRef(writer, table, set), readSet)?.keyBytes);
+  const catchAll = cached((set) => getElement(set, { key: new Uint8Array(0), end: false, catchall: true }));
+  return {
+    backend: "nftables",
+    family,
+    table,
+    name,
+    policy: base.policy,
+    rules: cached((chain) =>
+      socket.dump(op, NFT_MSG.GETRULE, inFamily((writer) => writeRulePlace(writer, { table, chain })), (message) => readRule(message).expressions.map(decodeExtension)),
+    ),
+    // The kernel does the lookup, so neither the size nor the type of the set matters.
+    lookup(set, keyOf) {
+      const bytes = keyBytes(set);
+      const key = bytes === undefined ? undefined : keyOf(bytes);
+      return key === undefined ? "unknown" : (getElement(set, { key, end: false }) ?? catchAll(set) ?? "absent");
+    },
+  };
+}
+
+/** enum nft_match_attributes, nft_target_attributes */
+const NFTA_XT = { NAME: 1, REVISION: 2, INFO: 3 } as const;
+
+function decodeExtension({ expression }: ReadExpression): FirewallRule[number] {
+  if (expression.name !== "unknown") return expression;
+  const { kernelName: name, data } = expression;
+  if (name !== "match" && name !== "target") return expression;
+  const fields = { extension: "", revision: 0, info: Buffer.alloc(0) };
+  const attributes = new AttributeReader(new DataView(data.buffer, data.byteOffset, data.length), 0, data.length);
+  while (attributes.next()) {
+    if (attributes.type === NFTA_XT.NAME) fields.extension = attributes.string();
+    else if (attributes.type === NFTA_XT.REVISION) fields.revision = attributes.u32be();
+    else if (attributes.type === NFTA_XT.INFO) fields.info = Buffer.from(attributes.bytes());
+  }
+  return { name, ...fields };
+}
+
+function cached<T>(read: (name: string) => T): (name: string) => T {
+  const values = new Map<string, T>();
+  return (name) => {
+    if (!values.has(name)) values.set(name, read(name));
+    return values.get(name) as T;
+  };
+}
