@@ -384,6 +384,9 @@ importers:
       '@bulrush/proto':
         specifier: workspace:*
         version: link:../../proto
+      '@bulrush/selector':
+        specifier: workspace:*
+        version: link:../selector
       '@bulrush/service':
         specifier: workspace:*
         version: link:../service

@@ -69,6 +69,7 @@ export { PROTO_ERROR_CODES, ProtoError, type ProtoErrorCode } from "./sync/error
 export { checkIdentity, identityOf, type IdentityRule, type PeerIdentity } from "./sync/identity.ts";
 export { type KVListMaker, KVPacking, PackedKV } from "./sync/kv-packing.ts";
 export { CLIENT_MESSAGE_LIMITS, type DecodeLimits, SERVER_MESSAGE_LIMITS } from "./sync/limits.ts";
+export { problemText, type ProtectionReport, protectionReport } from "./sync/protection-report.ts";
 export {
   type Ack,
   type ClientMessage,

@@ -11,6 +11,7 @@ import type {
   TrackedFlow,
 } from "@bulrush/dataplane";
 import { createValidationFilter, type Update } from "@bulrush/model";
+import { protectionReport } from "@bulrush/proto";
 import type { HealthAggregator, LiveLog, LoadedConfig, Logger, Metrics, Shutdown } from "@bulrush/service";
 import { changedSettings, changeTakenBy, withLastGood } from "./config/config-change.ts";
 import { dataplaneTexts, type FelixConfig, loadFelixConfig, type LocalSources } from "./config/felix-config.ts";
@@ -21,6 +22,7 @@ import { type HostExplanation, LiveDataplane } from "./pipeline/live-dataplane.t
 import { StartCollector } from "./pipeline/start-collector.ts";
 import { AgentHealth } from "./report/agent-health.ts";
 import { registerAgentMetrics } from "./report/agent-metrics.ts";
+import { ProtectionLog } from "./report/protection-log.ts";
 import type { Held, SourceFactory } from "./source/source.ts";
 import type { StateStore } from "./state/state-store.ts";
 import { stateTee } from "./state/state-tee.ts";
@@ -125,6 +127,7 @@ export function createAgent(options: AgentOptions): Agent {
 
   const metrics = registerAgentMetrics(options.metrics, config.FelixHostname, {
     dataplane: () => dataplaneStatus?.counters,
+    problems: () => dataplaneStatus?.protection.problems ?? [],
     graph: () => driver.stats,
     local: () => dataplane?.sizes(),
     state: () => options.state?.report(),
@@ -323,12 +326,15 @@ export function createAgent(options: AgentOptions): Agent {
   };
 
   const dataplaneLogger = logger.child({ part: "dataplane" });
+  const protectionLog = new ProtectionLog(dataplaneLogger, clock);
   const dataplaneEvents: DataplaneEvents = {
     onStatus(status) {
       if (status.phase !== dataplaneStatus?.phase)
         dataplaneLogger.info("Dataplane", { phase: status.phase, reason: status.reason });
       dataplaneStatus = status;
       health.onDataplaneStatus(status);
+      protectionLog.update(status.protection.problems);
+      source.reportProtection?.(protectionReport(status.protection));
     },
     onApplied: (sequence) => source.ack(sequence),
     onMessage(message) {
@@ -382,6 +388,7 @@ export function createAgent(options: AgentOptions): Agent {
       await source.stop();
       await dataplane?.stop();
       await options.state?.close();
+      protectionLog.stop();
       health.stop();
     },
     report: () => dataplane?.report(),

@@ -1,3 +1,4 @@
+import type { ProtectionProblem } from "./protection/protection.ts";
 import type { DataplaneStatus, EndpointStatus } from "./status.ts";
 
 /** What a host guards, as its agent tells it on its own socket; in the order of names. */
@@ -6,6 +7,7 @@ export interface HostReport {
   readonly phase: DataplaneStatus["phase"] | "starting";
   /** One sentence: what it waits for, or what failed last. */
   readonly reason: string;
+  readonly problems: readonly ProtectionProblem[];
   readonly endpoints: readonly EndpointReport[];
 }
 
@@ -16,8 +18,11 @@ export interface EndpointReport {
   /** Of the kernel; "*" is all, "" one that is found by its addresses. */
   readonly interfaceName: string;
   readonly addresses: readonly string[];
-  /** Undefined: nothing was reported yet. error: a host endpoint that guards no interface of this host. */
-  readonly status?: EndpointStatus;
+  /**
+   * Undefined: nothing was reported yet. error: a host endpoint that guards no interface of this host. unprotected: a pod
+   * with an UnprotectedPod problem.
+   */
+  readonly status?: EndpointStatus | "unprotected";
   readonly tiers: readonly TierReport[];
   /** What judges where no tier decides. */
   readonly profiles: readonly string[];

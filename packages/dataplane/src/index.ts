@@ -11,7 +11,6 @@ export type { DataplaneEvents, DataplaneHandle, DataplaneWorkerOptions, Inspecta
 export type { Kernel, RouteAccess, Sysctls } from "./kernel/kernel.ts";
 export { createDataplane, type DataplaneOptions } from "./loop/dataplane.ts";
 export {
-  NOT_ASSESSED,
   PROTECTION_PROBLEM_KINDS,
   type Protection,
   type ProtectionProblem,

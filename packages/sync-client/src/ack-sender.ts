@@ -1,4 +1,6 @@
+import { isDeepStrictEqual } from "node:util";
 import type { CancelTimer, Clock } from "@bulrush/base";
+import type { Ack, ProtectionReport } from "@bulrush/proto";
 import type { AckTracker } from "./ack-tracker.ts";
 
 /**
@@ -10,7 +12,7 @@ export class AckSender {
   readonly #tracker: AckTracker;
   readonly #clock: Clock;
   readonly #intervalMs: number;
-  #send: ((sequence: number) => void) | undefined;
+  #send: ((ack: Ack) => void) | undefined;
   #sentAtMs: number | undefined;
   #cancel: CancelTimer | undefined;
 
@@ -20,7 +22,7 @@ export class AckSender {
     this.#intervalMs = intervalMs;
   }
 
-  connect(send: (sequence: number) => void): void {
+  connect(send: (ack: Ack) => void): void {
     this.#send = send;
   }
 
@@ -31,7 +33,17 @@ export class AckSender {
   }
 
   ack(mark: number): void {
-    if (!this.#tracker.ack(mark) || this.#send === undefined || this.#cancel !== undefined) return;
+    if (this.#tracker.ack(mark)) this.#schedule();
+  }
+
+  reportProtection(report: ProtectionReport): void {
+    if (isDeepStrictEqual(report, this.#tracker.protection)) return;
+    this.#tracker.protection = report;
+    this.#schedule();
+  }
+
+  #schedule(): void {
+    if (this.#send === undefined || this.#cancel !== undefined) return;
     const sinceMs = this.#sentAtMs === undefined ? this.#intervalMs : this.#clock.monotonicMs() - this.#sentAtMs;
     if (sinceMs >= this.#intervalMs) this.#flush();
     else this.#cancel = this.#clock.after(this.#intervalMs - sinceMs, () => this.#flush());
@@ -39,9 +51,9 @@ export class AckSender {
 
   #flush(): void {
     this.#cancel = undefined;
-    const { applied } = this.#tracker;
-    if (applied === undefined) return;
+    const ack = this.#tracker.message();
+    if (ack === undefined) return;
     this.#sentAtMs = this.#clock.monotonicMs();
-    this.#send?.(applied);
+    this.#send?.(ack);
   }
 }

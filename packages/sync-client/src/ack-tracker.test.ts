@@ -56,7 +56,7 @@ test("AckSender sends at once when idle, then at most once an interval, the newe
   const sent: number[] = [];
   sender.ack(tracker.mark(1));
   assert.equal(sent.length, 0, "nobody to send to");
-  sender.connect((sequence) => {
+  sender.connect(({ sequence }) => {
     sent.push(sequence);
   });
   for (const sequence of [2, 3, 4]) sender.ack(tracker.mark(sequence));

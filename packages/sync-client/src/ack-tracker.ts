@@ -1,3 +1,5 @@
+import type { Ack, ProtectionReport } from "@bulrush/proto";
+
 /** Marks that may wait for an ack; older ones are forgotten, and a later ack covers them. */
 const MAX_WAITING = 1024;
 
@@ -8,6 +10,8 @@ const MAX_WAITING = 1024;
  * Invariant: `#waiting` is in growing order of both numbers, and all of it belongs to `#epoch`.
  */
 export class AckTracker {
+  /** Sent with every ack, to every server. */
+  protection: ProtectionReport | undefined;
   #epoch: string | undefined;
   #nextMark = 1;
   #waiting: { readonly mark: number; readonly sequence: number }[] = [];
@@ -16,6 +20,12 @@ export class AckTracker {
   /** The last sequence of the present epoch that is known to be applied. */
   get applied(): number | undefined {
     return this.#applied;
+  }
+
+  /** Returns the ack to send now, or undefined if nothing of the present epoch is applied. */
+  message(): Ack | undefined {
+    const { applied, protection } = this;
+    return applied === undefined ? undefined : { type: "ack", sequence: applied, ...(protection && { protection }) };
   }
 
   /** The stream that follows is of this epoch. */

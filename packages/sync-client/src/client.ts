@@ -16,7 +16,7 @@ import { ServerList } from "./server-list.ts";
 import { StaleTimer } from "./stale-timer.ts";
 import { StateKeeper } from "./state-keeper.ts";
 import type { TLSMaterial } from "./tls.ts";
-import { type Ping, revisionNumber, type Welcome } from "@bulrush/proto";
+import { type Ping, revisionNumber, type Welcome, type ProtectionReport } from "@bulrush/proto";
 
 /** Servers that are dialled at the same time, at most. */
 const MAX_RACERS = 3;
@@ -156,6 +156,10 @@ class Client implements SyncClient {
 
   state(): SyncClientState {
     return this.#state.read();
+  }
+
+  reportProtection(report: ProtectionReport): void {
+    this.#acks.reportProtection(report);
   }
 
   ack(sequence: number): void {
@@ -323,7 +327,7 @@ class Client implements SyncClient {
     this.#stale.stop();
     this.#freshness.onWelcome(welcome);
     this.#acks.disconnect();
-    this.#acks.connect((sequence) => link.ack(sequence));
+    this.#acks.connect((ack) => link.ack(ack));
     this.#state.welcomed(link.address, welcome, left !== undefined);
     if (left !== undefined)
       this.#log?.info("Moved to another sync server", {

@@ -1,5 +1,5 @@
 import type { Clock } from "@bulrush/base";
-import type { Delta, Ping, ServerMessage, SyncerType, Welcome } from "@bulrush/proto";
+import type { Ack, Delta, Ping, ServerMessage, SyncerType, Welcome } from "@bulrush/proto";
 import { Connection } from "./connection.ts";
 import type { SyncClientError } from "./errors.ts";
 import type { ServerAddress } from "./server-address.ts";
@@ -98,8 +98,8 @@ export class Link {
     return this.#openSinceMs === undefined ? undefined : this.#options.clock.monotonicMs() - this.#openSinceMs;
   }
 
-  ack(sequence: number): void {
-    this.#connection.send({ type: "ack", sequence });
+  ack(ack: Ack): void {
+    this.#connection.send(ack);
   }
 
   pause(): void {

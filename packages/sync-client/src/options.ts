@@ -1,6 +1,6 @@
 import type { Clock } from "@bulrush/base";
 import type { SyncerCallbacks, SyncStatus } from "@bulrush/model";
-import type { SyncerType } from "@bulrush/proto";
+import type { ProtectionReport, SyncerType } from "@bulrush/proto";
 import type { Logger } from "@bulrush/service";
 import type { ServerAddress } from "./server-address.ts";
 import type { Servers } from "./server-source.ts";
@@ -139,4 +139,6 @@ export interface SyncClient {
   state(): SyncClientState;
   /** What was handed over up to `sequence` is applied. Numbers lower than an earlier one do nothing. */
   ack(sequence: number): void;
+  /** Sets the report that every later ack carries. A changed report is sent without waiting for a new sequence. */
+  reportProtection(report: ProtectionReport): void;
 }

@@ -161,8 +161,8 @@ export class Session {
     stream.acks.startEpoch(epoch);
     this.#options.onWelcome(welcome);
     // After a resume the server knows of no ack yet.
-    const { applied } = stream.acks;
-    if (applied !== undefined) this.#options.send({ type: "ack", sequence: applied });
+    const ack = stream.acks.message();
+    if (ack !== undefined) this.#options.send(ack);
   }
 
   #scopeOf({ resume, buckets = [] }: Welcome): BucketScope | undefined {

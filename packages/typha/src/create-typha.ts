@@ -108,7 +108,7 @@ class WiredTypha implements Typha {
   readonly #pipelines: readonly Pipeline[];
   readonly #serving: Serving;
   readonly #health: TyphaHealth;
-  readonly #nodes: NodeCounter = new NodeCounter();
+  readonly #nodes: NodeCounter;
   readonly #balance: TyphaBalancer | undefined;
   readonly #startedAtMs: number;
   readonly #stopping = new AbortController();
@@ -125,6 +125,7 @@ class WiredTypha implements Typha {
   constructor(config: TyphaConfig, deps: TyphaDependencies) {
     this.#config = config;
     this.#deps = deps;
+    this.#nodes = new NodeCounter(config.AgentNodeSelector);
     this.listening = this.#listening.promise;
     this.adminListening = this.#adminListening.promise;
     const { clock, random, logger, metrics, health } = deps;
@@ -344,6 +345,7 @@ class WiredTypha implements Typha {
             return cachesView(this.#pipelines, (type) => propagationView(samples.get(type) ?? []));
           },
           compare: (question) => this.#compare(question),
+          nodes: () => ({ nodes: this.#nodes.agentNodes() ?? null }),
           status: () => this.#statusView(),
           snapshot: (syncer) => this.#snapshot(syncer),
           console: this.#console(),

@@ -9,7 +9,7 @@ export {
   type SnapshotCacheOptions,
 } from "./cache/snapshot-cache.ts";
 export type { CompareAnswer, ComparedKV, CompareQuestion } from "./admin/compare.ts";
-export type { CachesView, CacheView, ClientsView, ClientView, KindView, StatusView } from "./admin/views.ts";
+export type { CachesView, CacheView, ClientsView, ClientView, KindView, NodesView, StatusView } from "./admin/views.ts";
 export { DEFAULT_CONFIG_FILE, loadTyphaConfig, RANDOM_PORT } from "./config/load-typha-config.ts";
 export type { TyphaConfig } from "./config/typha-config.ts";
 export { TYPHA_TABLE } from "./config/typha-table.ts";

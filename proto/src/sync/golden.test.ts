@@ -33,6 +33,11 @@ const GOLDEN: Readonly<Record<string, Golden>> = {
   "short-hello": theirs(hello as SyncMessage),
   pong: ours({ type: "pong", pingSentAtMs: AT_MS }),
   ack: ours({ type: "ack", sequence: 301 }),
+  "ack-protection": ours({
+    type: "ack",
+    sequence: 301,
+    protection: { workloads: 2, problems: [{ kind: "k", subject: "s", message: "m", remedy: "r" }], omitted: 0 },
+  }),
   "ack-zstd": theirs({ type: "ack", sequence: 301 }),
   welcome: ours({
     type: "welcome",

@@ -1,4 +1,5 @@
 import { SYNCER_TYPES, type SyncerType, type SyncStatus, type UpdateType } from "@bulrush/model";
+import type { ProtectionReport } from "./protection-report.ts";
 
 /**
  * The sync protocol's messages, as both ends hold them. The codec, the version history and the golden frames stand
@@ -148,6 +149,8 @@ export interface Pong {
 export interface Ack {
   readonly type: "ack";
   readonly sequence: number;
+  /** From agents only, as of `sequence` or later. When it changes, the last sequence is acknowledged again. */
+  readonly protection?: ProtectionReport;
 }
 
 /** Why a server takes no client. A closed list for each version; a client reads any other word as "internal". */

@@ -15,10 +15,11 @@ export const PROTOCOL_VERSIONS: readonly ProtocolVersion[] = [
     changes: "Digests in the hello, resume `buckets` in the welcome; since when a server is stale; more codes",
   },
   { version: 3, schemaHash: "0f3e110f42219852", changes: "The time between pings in the welcome" },
+  { version: 4, schemaHash: "8d1774218a2ea9b3", changes: "Protection status in the ack" },
 ];
 
 /** The version that this code speaks at most, and puts into its hello. */
-export const PROTOCOL_VERSION = 3;
+export const PROTOCOL_VERSION = 4;
 
 /** The oldest version that this code still serves. */
 export const OLDEST_PROTOCOL_VERSION = 1;

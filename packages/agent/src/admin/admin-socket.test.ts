@@ -94,7 +94,7 @@ describe("serveAdminSocket()", { timeout: 120_000 }, () => {
   });
 
   it("answers with what the host guards", async () => {
-    const report: HostReport = { phase: "in-sync", reason: "all is written", endpoints: [] };
+    const report: HostReport = { phase: "in-sync", reason: "all is written", problems: [], endpoints: [] };
     const staged = { judged: 1, left: 0, changes: [] };
     const { close, path } = await serve({ report: () => report, staged: () => Promise.resolve(staged) });
     for (const [name, found] of [

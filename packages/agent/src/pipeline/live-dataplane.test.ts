@@ -6,6 +6,8 @@ import type { ToDataplane } from "@bulrush/proto";
 import { COUNTERS } from "../testing/agent-rig.ts";
 import { type HostExplanation, LiveDataplane } from "./live-dataplane.ts";
 
+const HEALTHY = { workloads: 0, problems: [] };
+
 const RULE = { action: "allow", src_ip_set_ids: ["s:x"] } as const;
 const ID = { kind: "GlobalNetworkPolicy", namespace: "", name: "p" } as const;
 const workload = (name: string) => ({ orchestrator: "k8s", workload: `shop/${name}`, endpoint: "eth0" });
@@ -146,7 +148,7 @@ test("settings that change while a renewal waits are those of the one that takes
   for (const [i, { events }] of started.entries()) {
     events.onApplied?.(10 + i);
     events.onFatal?.(new Error(`end of ${i}`));
-    events.onStatus?.({ phase: "in-sync", reason: "", ready: true, counters: COUNTERS });
+    events.onStatus?.({ phase: "in-sync", reason: "", ready: true, protection: HEALTHY, counters: COUNTERS });
   }
   assert.deepEqual([heard, statuses], [[4, 12, "end of 2"], [true]]);
 });
@@ -195,6 +197,7 @@ test("counters go on over dataplanes, and a host that was ready stays so", async
       phase: ready ? "in-sync" : "waiting-datastore",
       reason: "",
       ready,
+      protection: HEALTHY,
       counters: { ...COUNTERS, messages },
     }) as const;
   at(0).events.onStatus?.(status(7, true));
@@ -232,7 +235,13 @@ test("LiveDataplane.report() tells what each endpoint is judged by, and what the
     { msg: "InSync" },
   ] as unknown as readonly ToDataplane[]);
   started[0]?.events.onMessage?.({ msg: "WorkloadEndpointStatusUpdate", id: workload("a"), status: "up" });
-  started[0]?.events.onStatus?.({ phase: "in-sync", reason: "all is written", ready: true, counters: COUNTERS });
+  started[0]?.events.onStatus?.({
+    phase: "in-sync",
+    reason: "all is written",
+    ready: true,
+    protection: HEALTHY,
+    counters: COUNTERS,
+  });
   assert.deepEqual(live.report(), {
     phase: "in-sync",
     reason: "all is written",
@@ -285,7 +294,13 @@ test("LiveDataplane.explain() judges a flow at a pod of this host by what the da
   };
   const behind = "This may not be in the kernel yet (starting: the dataplane has said nothing yet)";
   assert.deepEqual(verdictOf("10.0.0.1"), ["allow", "GlobalNetworkPolicy/p", [behind]]);
-  at(0).events.onStatus?.({ phase: "in-sync", reason: "all is written", ready: true, counters: COUNTERS });
+  at(0).events.onStatus?.({
+    phase: "in-sync",
+    reason: "all is written",
+    ready: true,
+    protection: HEALTHY,
+    counters: COUNTERS,
+  });
   assert.deepEqual(verdictOf("10.0.0.3"), ["deny", "", undefined]);
   await live.send([{ msg: "IPSetDeltaUpdate", id: "s:x", added_members: ["10.0.0.3"], removed_members: [] }]);
   assert.deepEqual(verdictOf("10.0.0.3"), ["allow", "GlobalNetworkPolicy/p", undefined]);

@@ -3,7 +3,6 @@ import {
   DataplaneState,
   explainFlow,
   type FlowText,
-  type FlowVerdict,
   type IpSetDescription,
   knownEnds,
   parseFlow,
@@ -17,12 +16,14 @@ import type {
   EndpointStatus,
   FromDataplane,
   HostReport,
+  Protection,
   StagedConnections,
   TrackedFlow,
 } from "@bulrush/dataplane";
 import type { ToDataplane } from "@bulrush/proto";
 import { endpointReports } from "../report/endpoint-report.ts";
 import { stagedConnections } from "../report/staged-connections.ts";
+import { type AgentVerdict, withProblems } from "../report/with-problems.ts";
 import { replay } from "./replay.ts";
 
 /** Starts a dataplane on the kernel of this process; it does nothing before its first message. */
@@ -34,7 +35,7 @@ export type StartDataplane = (
 const SLICE = 500;
 
 /** The answer for a flow, or why there is none. */
-export type HostExplanation = { readonly verdict: FlowVerdict } | { readonly problem: string };
+export type HostExplanation = { readonly verdict: AgentVerdict } | { readonly problem: string };
 
 /** A dataplane that was started; no two have the same number. */
 interface Started {
@@ -77,6 +78,8 @@ export class LiveDataplane implements DataplaneHandle {
   #status: DataplaneStatus | undefined;
   #earlier: DataplaneCounters | undefined;
   #wasReady = false;
+  /** From the last apply of any dataplane: a replacement has found no problems only because it has not looked yet. */
+  #protection: Protection | undefined;
   #stopped = false;
 
   private constructor(start: StartDataplane, events: DataplaneEvents) {
@@ -108,7 +111,8 @@ export class LiveDataplane implements DataplaneHandle {
       return message !== undefined && "status" in message ? message.status : undefined;
     };
     const { phase = "starting", reason = "the dataplane has said nothing yet" } = this.#status ?? {};
-    return { phase, reason, endpoints: endpointReports(this.#state, statuses) };
+    const problems = this.#protection?.problems ?? [];
+    return { phase, reason, problems, endpoints: endpointReports(this.#state, statuses, problems) };
   }
 
   /**
@@ -121,13 +125,15 @@ export class LiveDataplane implements DataplaneHandle {
     if ("problem" in parsed) return { problem: `${parsed.problem}. The agent knows the pods of its own host only` };
     try {
       const verdict = explainFlow(this.#state, parsed.flow, { describeIpSet, whatIf: true });
-      const { phase, reason } = this.report();
+      const { phase, reason, problems } = this.report();
       const notes = [
         ...(verdict.notes ?? []),
         ...(hostEndpoints.size > 0 ? ["This host has host endpoints: what they say is not judged here"] : []),
         ...(phase === "in-sync" ? [] : [`This may not be in the kernel yet (${phase}: ${reason})`]),
       ];
-      return { verdict: { ...verdict, ...(notes.length > 0 && { notes }) } };
+      return {
+        verdict: { ...withProblems(verdict, this.#state, parsed.flow, problems), ...(notes.length > 0 && { notes }) },
+      };
     } catch (error) {
       if (!(error instanceof CalcError)) throw error;
       return { problem: error.message };
@@ -242,6 +248,7 @@ export class LiveDataplane implements DataplaneHandle {
       onStatus: (status) => {
         if (id !== this.#inner.id) return;
         this.#status = status;
+        if (status.ready) this.#protection = status.protection;
         onStatus?.(this.#statusOf(status));
       },
       onApplied: (sequence) => {
@@ -261,7 +268,12 @@ export class LiveDataplane implements DataplaneHandle {
   #statusOf(status: DataplaneStatus): DataplaneStatus {
     this.#wasReady ||= status.ready;
     const ready = status.ready || (this.#wasReady && status.phase !== "stopped");
-    return { ...status, ready, counters: this.#countersWith(status) ?? status.counters };
+    return {
+      ...status,
+      ready,
+      protection: this.#protection ?? status.protection,
+      counters: this.#countersWith(status) ?? status.counters,
+    };
   }
 
   /** Totals since the first dataplane, sizes of the moment. */

@@ -1,5 +1,6 @@
 import type { CancelTimer, Clock } from "@bulrush/base";
 import type { DataplaneHandle, DataplaneStatus } from "@bulrush/dataplane";
+import { problemText, protectionReport } from "@bulrush/proto";
 import type { HealthAggregator, HealthReporter } from "@bulrush/service";
 
 const REPORT_INTERVAL_MS = 10_000;
@@ -82,11 +83,18 @@ export class AgentHealth {
   }
 
   #reportDataplane(): void {
-    const ready = this.#status?.ready ?? false;
+    const status = this.#status;
     this.#dataplane.report({
       live: true,
-      ready,
-      detail: this.#status?.reason ?? "not started: waiting for the datastore",
+      ready: status?.ready === true && status.protection.problems.length === 0,
+      detail: status === undefined ? "not started: waiting for the datastore" : readinessText(status),
     });
   }
+}
+
+function readinessText({ reason, protection }: DataplaneStatus): string {
+  const { problems, omitted } = protectionReport(protection);
+  if (problems.length === 0) return reason;
+  const more = omitted === 0 ? "" : ` Run bulrushctl endpoints to see ${omitted} more.`;
+  return `${reason}. ${problems.map(problemText).join(" ")}${more}`;
 }

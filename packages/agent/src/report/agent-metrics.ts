@@ -1,5 +1,5 @@
 import type { CalcGraph } from "@bulrush/calc";
-import type { DataplaneCounters } from "@bulrush/dataplane";
+import { type DataplaneCounters, PROTECTION_PROBLEM_KINDS, type ProtectionProblem } from "@bulrush/dataplane";
 import type { SyncStatus, Update } from "@bulrush/model";
 import type { ToDataplane } from "@bulrush/proto";
 import type { Metrics } from "@bulrush/service";
@@ -16,6 +16,7 @@ export interface AgentMetrics {
 export interface MetricSources {
   /** Undefined before the dataplane has said anything. */
   dataplane(): DataplaneCounters | undefined;
+  problems(): readonly ProtectionProblem[];
   /** Undefined before the graph runs. */
   graph(): CalcGraph["stats"] | undefined;
   /** What this host has; undefined before the dataplane runs. */
@@ -53,6 +54,18 @@ export function registerAgentMetrics(metrics: Metrics, hostname: string, sources
   metrics.gaugeFrom(
     { name: "bulrush_state_bytes", help: "Size of what is kept for the next start" },
     () => sources.state()?.bytes ?? 0,
+  );
+  metrics.gaugeFamilyFrom(
+    {
+      name: "bulrush_agent_protection_problems",
+      help: "Problems that leave pod traffic on this node unprotected or cut off",
+      labels: ["kind"],
+    },
+    () =>
+      PROTECTION_PROBLEM_KINDS.map((kind) => [
+        { kind },
+        sources.problems().filter((problem) => problem.kind === kind).length,
+      ]),
   );
   const local = { endpoints: "endpoints", policies: "policies", selectors: "ipSets" } as const;
   for (const [name, what] of Object.entries(local))

@@ -1,13 +1,15 @@
 import { compareStrings } from "@bulrush/base";
 import { type DataplaneState, policyIdText } from "@bulrush/calc";
-import type { EndpointReport, EndpointStatus, TierReport } from "@bulrush/dataplane";
+import type { EndpointReport, EndpointStatus, ProtectionProblem, TierReport } from "@bulrush/dataplane";
 import type { TierInfo } from "@bulrush/proto";
 
 /** `statuses`: by `workload/ID` and `host/ID`, as the dataplane reported last. */
 export function endpointReports(
   state: DataplaneState,
   statuses: (endpoint: string) => EndpointStatus | undefined,
+  problems: readonly ProtectionProblem[],
 ): readonly EndpointReport[] {
+  const unprotected = new Set(problems.filter(({ kind }) => kind === "UnprotectedPod").map(({ subject }) => subject));
   const out: EndpointReport[] = [];
   for (const [id, { id: names, endpoint }] of state.workloadEndpoints) {
     const { ipv4_nets, ipv6_nets, name, profile_ids, tiers } = endpoint;
@@ -16,7 +18,7 @@ export function endpointReports(
       name: names.workload,
       interfaceName: name,
       addresses: [...ipv4_nets, ...ipv6_nets],
-      ...statusOf(statuses(`workload/${id}`)),
+      ...statusOf(unprotected.has(names.workload) ? "unprotected" : statuses(`workload/${id}`)),
       tiers: tiers.map((tier) => tierReport(tier, "normal")),
       profiles: profile_ids,
     });
@@ -41,7 +43,7 @@ export function endpointReports(
   return out.sort((a, b) => compareStrings(a.kind, b.kind) || compareStrings(a.name, b.name));
 }
 
-function statusOf(status: EndpointStatus | undefined): Pick<EndpointReport, "status"> {
+function statusOf(status: EndpointReport["status"]): Pick<EndpointReport, "status"> {
   return status === undefined ? {} : { status };
 }
 

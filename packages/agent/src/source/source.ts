@@ -1,4 +1,5 @@
 import type { SyncerCallbacks, Update } from "@bulrush/model";
+import type { ProtectionReport } from "@bulrush/proto";
 
 /** What an earlier life of the agent had, of which the callbacks' owner knows. */
 export interface Held {
@@ -33,6 +34,8 @@ export interface Source {
   stop(): Promise<void>;
   /** What was handed over up to this place is in the kernel. */
   ack(sequence: number): void;
+  /** Tells Typha whether the node is protected. Absent for sources that have nobody to tell. */
+  reportProtection?(report: ProtectionReport): void;
   /** Cheap: read for each page of metrics. */
   report(): SourceReport;
 }

@@ -67,6 +67,7 @@ export function typhaSource(options: TyphaSourceOptions): SourceFactory {
         await opened.close();
       },
       ack: (sequence) => client.ack(sequence),
+      reportProtection: (report) => client.reportProtection(report),
       report: () => describe(client.state()),
     };
   };

@@ -1,5 +1,6 @@
 import { printable } from "@bulrush/base";
 import type { EndpointReport, HostReport } from "@bulrush/dataplane";
+import { problemText } from "@bulrush/proto";
 import type { Arguments } from "../cli/arguments.ts";
 import type { Command } from "../cli/command.ts";
 import type { CommandIo, Output } from "../cli/io.ts";
@@ -15,7 +16,8 @@ export const endpoints: Command = {
   summary: "Show what the agent of this host guards, and by which policies",
   usage: ["endpoints [NAME...] [--socket PATH] [-o FORMAT]"],
   description: [
-    "Asks the agent of this host for its pods and host endpoints as it has them now: interface, addresses, the policies that judge each, in the order in which packets meet them, and whether it is up. A pod is down while its interface is not there, not up, or not configured yet; a host endpoint while its interface is not up, and in error where it guards no interface of this host. Before that, how far the kernel is: in-sync once it has all that is wanted, retrying while a write fails.",
+    "Asks the agent of this host for its pods and host endpoints as it has them now: interface, addresses, the policies that judge each, in the order in which packets meet them, and whether it is up. A pod is down while its interface is not there, not up, or not configured yet; a host endpoint while its interface is not up, and in error where it guards no interface of this host. Before that, how far the kernel is: in-sync once it is up to date, retrying while a write fails.",
+    "Protection problems are listed first, each with its remedy. A pod on which policy cannot be enforced is marked unprotected.",
     "What the datastore says is what `explain --live` judges; this is what has come to the host. NAME is namespace/pod or a host endpoint; exit code 1 where the host does not have it.",
   ],
   options: [SOCKET_OPTION, outputOption(FORMATS, "text")],
@@ -40,6 +42,7 @@ async function runEndpoints(args: Arguments, io: CommandIo): Promise<number> {
   if (format !== "text") await printValue(io.out, format, { ...report, endpoints: shown });
   else {
     await io.out.write(`${printable(`${report.phase}: ${report.reason}`)}\n`);
+    for (const problem of report.problems) await io.out.write(`${io.out.style("red", problemText(problem))}\n`);
     for (const endpoint of shown) await io.out.write(`\n${endpointText(endpoint, io.out)}\n`);
     if (shown.length === 0) await io.out.write("It has no endpoints.\n");
   }

@@ -134,7 +134,7 @@ export const COMMANDS: readonly CommandEntry[] = [
   },
   {
     name: "wait",
-    summary: "Wait until every agent has what is in manifests in its kernel",
+    summary: "Wait until every node enforces the given manifests",
     load: async () => (await import("../fleet/wait.ts")).wait,
   },
   {

@@ -61,7 +61,7 @@ test("wait returns when the agents have it in force, and not before", async (t) 
   typha.write("a.json", manifest);
   const { code, out, err } = await waiting;
   assert.equal(code, 0, err);
-  assert.match(out, /^\d+ keys are in force\n$/);
+  assert.match(out, /^\d+ keys are in force on 1 node; 0 pods protected\n$/);
 });
 
 test("wait says what and who is missing when the time is over", async (t) => {
@@ -71,13 +71,13 @@ test("wait says what and who is missing when the time is over", async (t) => {
   const nothing = await wait("--nodes", "node-x,node-y");
   assert.equal(nothing.code, 1);
   assert.match(nothing.err, /does not have .*\/calico\/v1\/policy\/GlobalNetworkPolicy\/\/first/);
-  assert.match(nothing.err, /no agent is connected of node-x, node-y/);
+  assert.match(nothing.err, /No agent is connected from node-x, node-y/);
   typha.write("a.json", policyManifest("first", 1));
   typha.join("node-deaf", true);
   const argv = ["wait", "-f", typha.directory, "--admin", typha.admin, "--timeout", "0"];
   const deaf = await untilGood(argv, ({ err }) => err.includes("node-deaf"));
   assert.equal(deaf.code, 1);
-  assert.match(deaf.err, /Not in force after 0 s: it is not in force on node-deaf\n$/);
+  assert.match(deaf.err, /Not in force after 0 s:\n {2}Not yet applied on node-deaf\n$/);
 });
 
 test("wait counts resources that agents get as they are stored, by what the manifest says of them", async (t) => {
@@ -91,6 +91,44 @@ test("wait counts resources that agents get as they are stored, by what the mani
   assert.match(other.err, /does not have .*\/calico\/resources\/v3\/projectcalico\.org\/nodes\/node-a/);
   const { code, err } = await runCli([...argv, "600"], node({ rack: "1" }, { uid: "u-2" }));
   assert.equal(code, 0, err);
+});
+
+const CLUSTER = {
+  "policy.json": policyManifest("first", 1),
+  ...Object.fromEntries(
+    Object.entries({ a: { pool: "main" }, b: {}, win: { "kubernetes.io/os": "windows" } }).map(([name, labels]) => [
+      `${name}.json`,
+      JSON.stringify({ apiVersion: "projectcalico.org/v3", kind: "Node", metadata: { name: `node-${name}`, labels } }),
+    ]),
+  ),
+};
+
+test("wait needs an agent for every Node but Windows nodes, on any Typha", { timeout: 180_000 }, async (t) => {
+  const [one, two] = [await runTypha(t, CLUSTER), await runTypha(t, CLUSTER)];
+  one.join("node-a");
+  two.join("node-b");
+  const argv = ["wait", "-f", one.directory, "--admin", one.admin];
+  assert.match((await runCli([...argv, "--admin", two.admin])).out, /in force on 2 nodes/);
+  const { code, err } = await runCli([...argv, "--timeout", "0"]);
+  assert.equal(code, 1);
+  assert.match(err, /No agent is connected from node-b\. /);
+  assert.equal((await runCli([...argv, "--timeout", "0", "--nodes", "node-a"])).code, 0);
+});
+
+test("wait follows AgentNodeSelector, and fails while an agent reports a problem", { timeout: 180_000 }, async (t) => {
+  const typha = await runTypha(t, CLUSTER, { TYPHA_AGENTNODESELECTOR: "pool == 'main'" });
+  const agent = typha.join("node-a");
+  const problem = { kind: "UnprotectedPod", subject: "shop/db", message: "Pod shop/db is open\x1b", remedy: "Fix it" };
+  agent.reportProtection({ workloads: 3, problems: [problem], omitted: 2 });
+  const argv = ["wait", "-f", typha.directory, "--admin", typha.admin];
+  const { code, err } = await untilGood(
+    [...argv, "--timeout", "0"],
+    (result) => result.code === 0 || result.err.includes("shop/db"),
+  );
+  assert.equal(code, 1);
+  assert.match(err, /Node node-a: UnprotectedPod: Pod shop\/db is open\\u001b\. Fix it\.\n.* 2 more/);
+  agent.reportProtection({ workloads: 3, problems: [], omitted: 0 });
+  assert.match((await runCli(argv)).out, /on 1 node; 3 pods protected/);
 });
 
 const bad: readonly [argv: readonly string[], code: number, message: RegExp][] = [

@@ -1,21 +1,23 @@
 import { sleep, systemClock } from "@bulrush/base";
 import { plainValue, type Update } from "@bulrush/model";
 import { hashValue } from "@bulrush/proto";
-import type { ClientsView, CompareAnswer, ComparedKV, CompareQuestion } from "@bulrush/typha";
+import type { ClientsView, CompareAnswer, ComparedKV, CompareQuestion, NodesView } from "@bulrush/typha";
 import type { Arguments } from "../cli/arguments.ts";
 import type { Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { usageError } from "../errors.ts";
 import { FILE_OPTION, readManifestsAloud } from "../input/manifests.ts";
 import { ADMIN_OPTIONS, type AdminClient, adminClients } from "./admin-client.ts";
+import { rolloutStatus, type TyphaState } from "./rollout-status.ts";
 
 /** KVs in one question, and characters of them: the admin API takes somewhat more. */
 const MAX_COMPARED = 10_000;
 const MAX_QUESTION_CHARACTERS = 4_000_000;
 const POLL_MS = 250;
 const DEFAULT_TIMEOUT_SECS = 300;
-/** Names in a list that is too long. */
-const MAX_NAMES = 20;
+const PROGRESS_MS = 10_000;
+/** How long a Typha may be unreachable, for example while `kubectl port-forward` starts. */
+const UNREACHABLE_MS = 10_000;
 /** Under these paths a value has what the store adds, besides what the manifest says. */
 const STORED_RESOURCES = "/calico/resources/";
 /** What of a manifest's metadata a store does not take, or keeps to itself. */
@@ -33,10 +35,11 @@ const STORE_METADATA: ReadonlySet<string> = new Set([
 /** bulrushctl wait -f PATH */
 export const wait: Command = {
   name: "wait",
-  summary: "Wait until every agent has what is in manifests in its kernel",
+  summary: "Wait until every node enforces the given manifests",
   usage: ["wait -f PATH [--admin URL]... [--nodes N1,N2] [--timeout SECS]"],
   description: [
-    "Returns as soon as each Typha has what the manifests become, and every agent that is connected to one of them has reported it as in force. On time-out: exit 1, and who or what is missing.",
+    "Returns when every Typha has the manifests, every Node that should run an agent has a connected one, and every agent has applied the manifests and reports no protection problem. On timeout, exits with 1 and names the nodes, problems and remedies.",
+    "Pass --admin once for each Typha replica. Typha's AgentNodeSelector setting selects the Nodes that should run an agent: by default all but Windows nodes. A host without a Node resource counts only while it is connected or if --nodes names it.",
     "Policies, network sets, pods and endpoints must be just as they are here. Resources that agents get as they are stored (nodes, Services, profiles as resources) must have every field that they have here, but for `status`, and may have what the store adds.",
   ],
   options: [
@@ -45,7 +48,7 @@ export const wait: Command = {
     {
       name: "nodes",
       value: "N1,N2",
-      doc: "Nodes whose agents must be among the connected ones. Default: whoever is connected, at least one.",
+      doc: "Wait for these nodes only. Default: every Node that should run an agent, and every connected agent.",
     },
     { name: "timeout", value: "SECS", doc: `Default: ${DEFAULT_TIMEOUT_SECS}.` },
   ],
@@ -57,11 +60,6 @@ export const wait: Command = {
   ],
   run: runWait,
 };
-
-interface Wanted {
-  readonly kvs: readonly ComparedKV[];
-  readonly nodes: readonly string[];
-}
 
 async function runWait(args: Arguments, io: CommandIo): Promise<number> {
   const timeoutMs = 1000 * secondsOf(args.get("timeout") ?? String(DEFAULT_TIMEOUT_SECS));
@@ -75,18 +73,28 @@ async function runWait(args: Arguments, io: CommandIo): Promise<number> {
   const admins = await adminClients(args, io);
   const clock = systemClock({ keepAlive: true });
   const since: Since = new Map();
-  const endMs = clock.monotonicMs() + timeoutMs;
-  for (;;) {
-    const missing = await missingOf(admins, { kvs, nodes }, since);
-    if (missing === undefined) {
-      await io.out.write(`${kvs.length} keys are in force\n`);
+  const startMs = clock.monotonicMs();
+  let [reachedMs, progressMs] = [startMs, startMs];
+  for (; ; await sleep(clock, POLL_MS)) {
+    const typhas = await Promise.all(admins.map((admin) => stateOf(admin, kvs, since))).catch((error: unknown) => {
+      if (clock.monotonicMs() >= Math.min(startMs + timeoutMs, reachedMs + UNREACHABLE_MS)) throw error;
+      return undefined;
+    });
+    if (typhas === undefined) continue;
+    reachedMs = clock.monotonicMs();
+    const { obstacles, summary } = rolloutStatus(typhas, nodes);
+    if (obstacles.length === 0) {
+      await io.out.write(`${kvs.length} keys are in force on ${summary}\n`);
       return 0;
     }
-    if (clock.monotonicMs() >= endMs) {
-      await io.err.write(`${io.err.style("red", "error:")} Not in force after ${timeoutMs / 1000} s: ${missing}\n`);
+    if (reachedMs >= startMs + timeoutMs) {
+      const lines = obstacles.map((line) => `  ${line}\n`).join("");
+      await io.err.write(`${io.err.style("red", "error:")} Not in force after ${timeoutMs / 1000} s:\n${lines}`);
       return 1;
     }
-    await sleep(clock, POLL_MS);
+    if (reachedMs < progressMs + PROGRESS_MS) continue;
+    progressMs = reachedMs;
+    await io.err.write(`Waiting: ${obstacles[0]}\n`);
   }
 }
 
@@ -118,38 +126,11 @@ function* questionsOf(kvs: readonly ComparedKV[]): Generator<CompareQuestion> {
   if (part.length > 0) yield { syncer: "felix", kvs: part };
 }
 
-/** What is not there yet, in words; undefined: all is. */
-async function missingOf(
-  admins: readonly AdminClient[],
-  { kvs, nodes }: Wanted,
-  since: Since,
-): Promise<string | undefined> {
-  const perTypha = await Promise.all(admins.map((admin) => stateOf(admin, kvs, since)));
-  const parts: string[] = [];
-  for (const { url, differing, late } of perTypha) {
-    if (differing.length > 0) parts.push(`${url} does not have ${listOf(differing)}`);
-    if (late.length > 0) parts.push(`it is not in force on ${listOf(late)}`);
-  }
-  const known = new Set(perTypha.flatMap(({ connected }) => connected));
-  const absent = nodes.filter((name) => !known.has(name));
-  if (absent.length > 0) parts.push(`no agent is connected of ${listOf(absent)}`);
-  if (known.size === 0) parts.push("no agent is connected");
-  return parts.length === 0 ? undefined : parts.join("; ");
-}
-
 /**
  * For each Typha the sequence since which it has had everything. While other things change all the time, agents are never
  * at its newest one.
  */
 type Since = Map<string, { readonly epoch: string; readonly sequence: number }>;
-
-interface TyphaState {
-  readonly url: string;
-  readonly differing: readonly string[];
-  readonly connected: readonly string[];
-  /** Connected, but what is asked for is not in force there. */
-  readonly late: readonly string[];
-}
 
 async function stateOf(admin: AdminClient, kvs: readonly ComparedKV[], since: Since): Promise<TyphaState> {
   const differing: string[] = [];
@@ -166,18 +147,8 @@ async function stateOf(admin: AdminClient, kvs: readonly ComparedKV[], since: Si
   // Asked after the comparison: whoever has this sequence in force has what was compared then.
   const { clients } = await admin.get<ClientsView>("/api/v1/clients");
   const agents = clients.filter(({ syncer }) => syncer === "felix");
-  const late = differing.length > 0 ? [] : agents.filter(({ appliedSequence }) => (appliedSequence ?? -1) < sequence);
-  return {
-    url: admin.url,
-    differing,
-    connected: agents.map(({ hostname }) => hostname),
-    late: late.map(({ hostname }) => hostname),
-  };
-}
-
-function listOf(names: readonly string[]): string {
-  const shown = names.slice(0, MAX_NAMES).join(", ");
-  return names.length > MAX_NAMES ? `${shown} and ${names.length - MAX_NAMES} more` : shown;
+  const { nodes } = await admin.get<NodesView>("/api/v1/nodes");
+  return { url: admin.url, differing, sequence, agents, nodes };
 }
 
 function secondsOf(text: string): number {

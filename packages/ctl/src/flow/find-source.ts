@@ -1,4 +1,5 @@
 import type { FlowVerdict, HostVerdict, SideVerdict } from "@bulrush/calc";
+import type { ProtectionProblem } from "@bulrush/dataplane";
 import { DatastoreError, type ResourceId } from "@bulrush/datastore";
 import type { CommandIo } from "../cli/io.ts";
 import { policyIdOf } from "../input/policy-kinds.ts";
@@ -10,6 +11,8 @@ import { type RuleSource, type SourcedRule, sourcedRules, type WrittenPolicy } f
 export type Sourced<S> = S & { readonly source?: RuleSource };
 
 export interface SourcedVerdict extends Omit<FlowVerdict, "egress" | "ingress" | "hosts"> {
+  /** From an agent only: protection problems that can make the flow behave differently. */
+  readonly problems?: readonly ProtectionProblem[];
   readonly egress?: Sourced<SideVerdict>;
   readonly ingress?: Sourced<SideVerdict>;
   readonly hosts?: readonly Sourced<HostVerdict>[];

@@ -1,4 +1,5 @@
 import type { ExplainStep, HostVerdict, Outcome, SideVerdict } from "@bulrush/calc";
+import { problemText } from "@bulrush/proto";
 import type { Output } from "../cli/io.ts";
 import type { Sourced, SourcedVerdict } from "./find-source.ts";
 import type { RuleSource } from "./rule-source.ts";
@@ -7,13 +8,21 @@ import type { RuleSource } from "./rule-source.ts";
 export function verdictRecord(verdict: SourcedVerdict, withSteps: boolean): Record<string, unknown> {
   const side = <S extends SideVerdict | HostVerdict>(all: S): object => (withSteps ? all : withoutDetails(all));
   return {
-    verdict: verdict.verdict,
+    ...(isUnprotected(verdict)
+      ? { verdict: "unprotected", policyVerdict: verdict.verdict }
+      : { verdict: verdict.verdict }),
+    ...(verdict.problems !== undefined && { problems: verdict.problems }),
     ...(verdict.egress !== undefined && { egress: side(verdict.egress) }),
     ...(verdict.ingress !== undefined && { ingress: side(verdict.ingress) }),
     ...(verdict.hosts !== undefined && { hosts: verdict.hosts.map(side) }),
     ...(verdict.staged !== undefined && { staged: verdict.staged }),
     ...(verdict.notes !== undefined && { notes: verdict.notes }),
   };
+}
+
+/** Whether the kernel may ignore the policy verdict. */
+function isUnprotected({ problems = [] }: SourcedVerdict): boolean {
+  return problems.some(({ kind }) => kind === "UnprotectedPod" || kind === "UnsupportedProxyMode");
 }
 
 function withoutDetails<S extends SideVerdict | HostVerdict>(side: S): object {
@@ -30,7 +39,14 @@ export interface FlowTitle {
 
 /** A verdict for people: what decided, on each side, and with `withSteps` the way there. */
 export function verdictText(title: FlowTitle, verdict: SourcedVerdict, out: Output, withSteps: boolean): string {
-  const lines = [`${word(verdict.verdict, out)}  ${title.from} -> ${title.to}  ${title.what}`];
+  const [policy, flow] = [word(verdict.verdict, out), `${title.from} -> ${title.to}  ${title.what}`];
+  const lines = [
+    isUnprotected(verdict)
+      ? `${out.style("red", "unprotected")}  ${flow}  (policy would ${policy})`
+      : `${policy}  ${flow}`,
+  ];
+  for (const problem of verdict.problems ?? [])
+    lines.push("", `${out.style("yellow", "warning:")} ${problemText(problem)}`);
   const sides = [
     ["egress", title.from, verdict.egress],
     ["ingress", title.to, verdict.ingress],

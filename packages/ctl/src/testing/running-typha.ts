@@ -6,7 +6,7 @@ import { systemClock } from "@bulrush/base";
 import { testRandom } from "@bulrush/base/testing";
 import { openDatastore } from "@bulrush/datastore";
 import { createMetrics, HealthAggregator, silentLogger } from "@bulrush/service";
-import { createSyncClient } from "@bulrush/sync-client";
+import { createSyncClient, type SyncClient } from "@bulrush/sync-client";
 import { createTypha, loadTyphaConfig, RANDOM_PORT } from "@bulrush/typha";
 
 /** For tests: a Typha in this process, on a directory, without TLS. */
@@ -17,16 +17,20 @@ export interface RunningTypha {
   /** Writes a manifest into the directory. */
   write(name: string, text: string): void;
   /** A client of the felix stream that says that all is in force; not if it `isDeaf`. */
-  join(hostname: string, isDeaf?: boolean): void;
+  join(hostname: string, isDeaf?: boolean): SyncClient;
 }
 
-/** `files`: what is in the directory from the start, text by name. */
-export async function runTypha(t: TestContext, files: Readonly<Record<string, string>> = {}): Promise<RunningTypha> {
+/** `files`: what is in the directory from the start, text by name. `env`: more settings. */
+export async function runTypha(
+  t: TestContext,
+  files: Readonly<Record<string, string>> = {},
+  env: Readonly<Record<string, string>> = {},
+): Promise<RunningTypha> {
   const directory = mkdtempSync(join(tmpdir(), "ctl-typha-"));
   const write = (name: string, text: string): void => writeFileSync(join(directory, name), text);
   for (const [name, text] of Object.entries(files)) write(name, text);
   const clock = systemClock({ keepAlive: true });
-  const { values } = loadTyphaConfig({ env: { TYPHA_SHUTDOWNTIMEOUTSECS: "0.1" } });
+  const { values } = loadTyphaConfig({ env: { TYPHA_SHUTDOWNTIMEOUTSECS: "0.1", ...env } });
   const config = { ...values, ServerHost: "127.0.0.1", ServerPort: RANDOM_PORT, AdminPort: RANDOM_PORT };
   const typha = createTypha(config, {
     clock,
@@ -71,6 +75,7 @@ export async function runTypha(t: TestContext, files: Readonly<Record<string, st
       });
       stops.push(() => client.stop());
       client.start();
+      return client;
     },
   };
 }

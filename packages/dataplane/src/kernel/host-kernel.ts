@@ -7,7 +7,7 @@ import {
   openRouteMonitor,
   openWireguard,
 } from "@bulrush/netlink";
-import { openNftConnection, openNftWatch } from "@bulrush/nftables";
+import { openFirewallReader, openNftConnection, openNftWatch } from "@bulrush/nftables";
 import { hostFiles } from "../file/host-files.ts";
 import { newWireguardKey } from "../wireguard/new-wireguard-key.ts";
 import type { Kernel } from "./kernel.ts";
@@ -36,6 +36,7 @@ export function openHostKernel(): Kernel {
   try {
     return {
       nft: keep(openNftConnection()),
+      firewall: keep(openFirewallReader()),
       routes: keep(openRouteConnection()),
       conntrack: keep(openConntrack()),
       sysctls: procSysctls(process.env[SYSCTL_DIRECTORY] || undefined),

@@ -11,7 +11,7 @@ import type {
   WireguardConnection,
 } from "@bulrush/netlink";
 import type { HostFiles } from "../file/host-files.ts";
-import type { NftConnection, NftWatch, NftWatchOptions } from "@bulrush/nftables";
+import type { FirewallReader, NftConnection, NftWatch, NftWatchOptions } from "@bulrush/nftables";
 
 /** What the dataplane needs of the rtnetlink connection. */
 export type RouteAccess = Pick<
@@ -50,6 +50,8 @@ export interface Sysctls {
 /** One host's kernel: the real one, or the fakes of the tests. Whoever opened it closes it. */
 export interface Kernel {
   readonly nft: NftConnection;
+  /** Reads the forward chains of other programs. Absent: there are none. */
+  readonly firewall?: FirewallReader;
   readonly routes: RouteAccess;
   readonly conntrack: FlowAccess;
   readonly sysctls: Sysctls;

@@ -7,7 +7,7 @@ import type { DataplaneEvents, InspectableDataplane } from "../handle.ts";
 import type { Kernel } from "../kernel/kernel.ts";
 import { readableMessage } from "../input/readable-message.ts";
 import { Interfaces } from "../manager/interfaces.ts";
-import { NOT_ASSESSED } from "../protection/protection.ts";
+import { NOT_ASSESSED, protectionSummary } from "../protection/protection.ts";
 import type { RoutesResult } from "../route/routes-manager.ts";
 import type { DataplaneStatus } from "../status.ts";
 import { assessProtection } from "./assess-protection.ts";
@@ -243,6 +243,7 @@ class DataplaneLoop implements InspectableDataplane {
     this.#running ??= this.#start(message.msg === "ConfigUpdate" ? message.config : new Map());
     if (message.msg === "InSync") this.#datastoreInSync = true;
     this.#running.state.onUpdate(this.#running.support.supported(message));
+    this.#running.forwarding.onUpdate(message);
     this.#dirty = true;
   }
 
@@ -288,7 +289,7 @@ class DataplaneLoop implements InspectableDataplane {
     this.#sysctlsStep(state.sysctls, failures);
     drift.settle();
     leftovers.run();
-    this.#protection = assessProtection(running);
+    this.#protection = assessProtection(running, this.#interfaces);
     this.#counters.applies++;
     this.#counters.lastApplyMs = this.#clock.monotonicMs() - startMs;
     for (const message of state.messages()) events.onMessage?.(message);
@@ -402,6 +403,6 @@ class DataplaneLoop implements InspectableDataplane {
     if (!this.#interfacesInSync) return { phase: "waiting-interfaces", reason: "Waiting for the list of interfaces" };
     if (this.#failed !== undefined) return { phase: "retrying", reason: this.#failed };
     if (this.#counters.applies === 0) return { phase: "programming", reason: "Writing the first state to the kernel" };
-    return { phase: "in-sync", reason: "The kernel has all that is wanted" };
+    return { phase: "in-sync", reason: `In sync; ${protectionSummary(this.#protection)}` };
   }
 }

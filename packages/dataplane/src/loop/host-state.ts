@@ -13,6 +13,7 @@ import type { Interfaces } from "../manager/interfaces.ts";
 import type { Manager } from "../manager/manager.ts";
 import { RulesetManagers } from "../manager/ruleset-managers.ts";
 import { FlowtableDevices } from "../offload/flowtable-devices.ts";
+import { TunnelCheck } from "../protection/tunnel-check.ts";
 import { BandwidthManager } from "../qos/bandwidth-manager.ts";
 import type { DeviceWork } from "../device/device-work.ts";
 import type { FromDataplane } from "../status.ts";
@@ -44,6 +45,7 @@ export interface HostState extends Manager {
   /** Absent where no such files are wanted. */
   readonly statusFiles: StatusFiles | undefined;
   readonly mtuFile: MtuFile;
+  readonly tunnelCheck: TunnelCheck;
 }
 
 interface HostStateHooks {
@@ -69,6 +71,7 @@ export function createHostState(config: DataplaneConfig, interfaces: Interfaces,
   const mtuFile = new MtuFile(config, interfaces);
   const { tables } = ruleset;
   const wireguard = [...tables.keys()].map((family) => new WireguardDeviceManager(family, config, interfaces));
+  const tunnelCheck = new TunnelCheck(config, [...routes.vxlanTunnels(), ipip, ...wireguard]);
   const offload = new FlowtableDevices({ config, tables, endpoints, interfaces, hostEndpoints });
   const reachability = new LocalReachability({ config, endpoints, migrations, interfaces, ...hooks });
   const statuses = new EndpointStatuses({ endpoints, hostEndpoints, interfaces, sysctls });
@@ -104,6 +107,7 @@ export function createHostState(config: DataplaneConfig, interfaces: Interfaces,
     ],
     statusFiles: prefix === "" ? undefined : new StatusFiles(prefix),
     mtuFile,
+    tunnelCheck,
     onUpdate(message: ToDataplane): void {
       attachments.onUpdate(message);
       ruleset.onUpdate(message);
@@ -113,6 +117,7 @@ export function createHostState(config: DataplaneConfig, interfaces: Interfaces,
       for (const device of wireguard) device.onUpdate(message);
       reachability.onUpdate(message);
       mtuFile.onUpdate(message);
+      tunnelCheck.onUpdate(message);
     },
     completeDeferredWork(): void {
       ruleset.completeDeferredWork();

@@ -6,6 +6,7 @@ import type { FlowLog } from "../flow-log/flow-log.ts";
 import type { KernelSupport } from "../input/kernel-support.ts";
 import type { InterfaceMonitor } from "../interface/interface-monitor.ts";
 import type { LeftoverCleaner } from "../leftover/leftover-cleaner.ts";
+import type { ForwardingCheck } from "../protection/forwarding-check.ts";
 import type { FlowRecheck } from "../recheck/flow-recheck.ts";
 import type { HostState } from "./host-state.ts";
 import type { RulesetProgrammer } from "./ruleset-programmer.ts";
@@ -26,6 +27,7 @@ export interface Running {
   readonly recheck: FlowRecheck;
   readonly monitor: InterfaceMonitor;
   readonly drift: DriftWatch;
+  readonly forwarding: ForwardingCheck;
   readonly flows: FlowLog;
   readonly leftovers: LeftoverCleaner;
 }

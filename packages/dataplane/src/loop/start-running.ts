@@ -10,6 +10,7 @@ import { InterfaceMonitor } from "../interface/interface-monitor.ts";
 import { LeftoverCleaner } from "../leftover/leftover-cleaner.ts";
 import type { Interfaces } from "../manager/interfaces.ts";
 import { withSupportedOffload } from "../offload/flow-offload-support.ts";
+import { FORWARDING_POLL_MS, ForwardingCheck } from "../protection/forwarding-check.ts";
 import { FlowRecheck } from "../recheck/flow-recheck.ts";
 import { layered } from "../render/layer.ts";
 import { isWorkloadInterface } from "../route/route-ownership.ts";
@@ -182,8 +183,23 @@ export function startRunning(
       onFatal(monitorError(error));
     }
   });
+  const forwarding = new ForwardingCheck({
+    config: parsed,
+    kernel,
+    clock,
+    endpoints: state.endpoints,
+    interfaces,
+    onWarning,
+  });
+  const pollForwarding = (): void => {
+    if (forwarding.poll()) setDirty();
+  };
+  keepTimer(
+    "forwarding",
+    startRefreshTimer(clock, () => 0, FORWARDING_POLL_MS, pollForwarding),
+  );
   const support = new KernelSupport(kernel.nft, (message) => onWarning(message, {}));
-  return { config: parsed, support, state, programmer, recheck, monitor, drift, flows, leftovers };
+  return { config: parsed, support, state, programmer, recheck, monitor, drift, forwarding, flows, leftovers };
 }
 
 function monitorError(cause: unknown): DataplaneError {

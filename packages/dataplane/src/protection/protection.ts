@@ -26,3 +26,10 @@ export interface Protection {
 
 /** The value before the first apply. */
 export const NOT_ASSESSED: Protection = { workloads: 0, problems: [] };
+
+/** Returns a phrase such as "14 of 14 local pods protected". */
+export function protectionSummary({ workloads, problems }: Protection): string {
+  const unprotected = new Set(problems.filter(({ kind }) => kind === "UnprotectedPod").map(({ subject }) => subject));
+  const bypassed = problems.some(({ kind }) => kind === "UnsupportedProxyMode");
+  return `${bypassed ? 0 : workloads - unprotected.size} of ${workloads} local pods protected`;
+}

@@ -12,6 +12,7 @@ import type { Manager } from "../manager/manager.ts";
 import type { LocalWorkload, WorkloadEndpoints } from "../manager/workload-endpoints.ts";
 import type { Family } from "../render/statements.ts";
 import { ClusterRoutes } from "../tunnel/cluster-routes.ts";
+import type { Tunnel } from "../protection/tunnel-check.ts";
 import { Tunnels } from "../tunnel/tunnels.ts";
 import { FlowCleanup } from "./flow-cleanup.ts";
 import type { RouteTarget } from "./route-class.ts";
@@ -82,6 +83,10 @@ export class RoutesManager implements Manager {
     this.#tunnels = new Tunnels(families.keys(), config, interfaces);
     this.#cluster = new ClusterRoutes(config, interfaces, this.#tables, this.#tunnels.byFamily);
     endpoints.onInterfaceChange.add((name) => this.#dirty.add(name));
+  }
+
+  vxlanTunnels(): Iterable<Tunnel> {
+    return this.#tunnels.byFamily.values();
   }
 
   /** Our routes in the kernel. */

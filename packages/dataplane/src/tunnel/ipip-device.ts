@@ -7,6 +7,7 @@ import { deviceDrift } from "../drift/device-drift.ts";
 import type { DriftItem } from "../drift/drift-report.ts";
 import type { RouteAccess } from "../kernel/kernel.ts";
 import type { Interfaces } from "../manager/interfaces.ts";
+import type { TunnelFault, TunnelState } from "../protection/tunnel-check.ts";
 import { hostMtu, tunnelMtu } from "./host-mtu.ts";
 import { isOwnIpipAddress } from "./own-ipip-address.ts";
 
@@ -36,6 +37,7 @@ export class IpipDevice implements DeviceWork {
   #isDue = false;
   #nextCheckMs = 0;
   #isMissing = false;
+  #error: string | undefined;
 
   constructor(config: DataplaneConfig, interfaces: Interfaces) {
     this.#config = config;
@@ -57,6 +59,16 @@ export class IpipDevice implements DeviceWork {
       else this.#addresses.delete(message.dst);
       this.#isDirty = true;
     } else if (message.msg === "RouteRemove") this.#isDirty = this.#addresses.delete(message.dst) || this.#isDirty;
+  }
+
+  state(): TunnelState | undefined {
+    return this.#enabled === true ? { type: "IPIP", device: IPIP_DEVICE, family: 4, fault: this.#fault() } : undefined;
+  }
+
+  #fault(): TunnelFault | undefined {
+    if (this.#isMissing) return { cause: "no-kernel-support" };
+    if (this.#error !== undefined) return { cause: "failed", error: this.#error };
+    return this.#addresses.size === 0 ? { cause: "no-tunnel-address" } : undefined;
   }
 
   queueResync(): void {
@@ -86,13 +98,13 @@ export class IpipDevice implements DeviceWork {
       failures.push(`Look at ${IPIP_DEVICE}: ${messageOf(error)}`);
     }
     this.#isDirty = failures.length > 0;
-    const warnings = isMissing && !this.#isMissing ? [`This kernel has no IP in IP: ${IPIP_DEVICE} is missing`] : [];
+    this.#error = failures[0];
     const wasMissing = this.#isMissing;
     this.#isMissing = isMissing;
     const writes = written.length;
     const isOwnWork = wasAsked || isMissing || wasMissing;
     const repaired = isOwnWork ? [] : deviceDrift(IPIP_DEVICE, written);
-    return { writes, drift: isOwnWork ? 0 : writes, repaired, failures, warnings, ...again() };
+    return { writes, drift: isOwnWork ? 0 : writes, repaired, failures, ...again() };
   }
 
   inspect(access: RouteAccess): readonly DriftItem[] {

@@ -1,10 +1,11 @@
 import { messageOf } from "@bulrush/base";
-import { isNotFound, type RouteOperation } from "@bulrush/netlink";
+import { hasErrno, isNotFound, type OperationFailure, type RouteOperation } from "@bulrush/netlink";
 import type { DataplaneConfig } from "../config/dataplane-config.ts";
 import { deviceDrift } from "../drift/device-drift.ts";
 import type { DriftItem } from "../drift/drift-report.ts";
 import type { RouteAccess } from "../kernel/kernel.ts";
 import type { Interface, Interfaces } from "../manager/interfaces.ts";
+import type { TunnelFault, TunnelState } from "../protection/tunnel-check.ts";
 import type { Family } from "../render/statements.ts";
 import { hostMtu, tunnelMtu } from "./host-mtu.ts";
 import { deletion, planVxlanDevice, VXLAN_DEVICE, type VxlanDevice } from "./vxlan-device.ts";
@@ -51,6 +52,7 @@ export class VxlanTunnel {
   #enabled: boolean | undefined;
   #isDirty = true;
   #nextCheckMs = 0;
+  #deviceFault: TunnelFault | undefined;
 
   constructor(family: Family, config: DataplaneConfig, interfaces: Interfaces) {
     this.#family = family;
@@ -109,6 +111,17 @@ export class VxlanTunnel {
     return undefined;
   }
 
+  state(): TunnelState | undefined {
+    return this.isOn
+      ? { type: "VXLAN", device: this.deviceName, family: this.#family, fault: this.#fault() }
+      : undefined;
+  }
+
+  #fault(): TunnelFault | undefined {
+    if (this.#own === undefined) return { cause: "no-tunnel-address" };
+    return this.parent() === undefined ? { cause: "no-parent", address: this.#own.host } : this.#deviceFault;
+  }
+
   /** Makes the kernel's device what is wanted. Never throws: what fails is tried again in a second. */
   apply(access: RouteAccess, nowMs: number): TunnelResult {
     if (this.#enabled === undefined || (!this.#isDirty && nowMs < this.#nextCheckMs))
@@ -116,13 +129,17 @@ export class VxlanTunnel {
     const wasAsked = this.#isDirty;
     const failures: string[] = [];
     let writes = 0;
+    this.#deviceFault = undefined;
     try {
       for (const operations of this.#rounds(access)) {
         writes += operations.length;
-        failures.push(...write(access, operations));
+        const refused = write(access, operations);
+        failures.push(...refused.map(({ error }) => error.message));
+        this.#deviceFault ??= deviceFault(refused);
       }
     } catch (error) {
       failures.push(`Look at ${this.deviceName}: ${messageOf(error)}`);
+      this.#deviceFault ??= { cause: "failed", error: messageOf(error) };
     }
     // On or off: it is not as wanted until all of it has worked.
     this.#isDirty = failures.length > 0;
@@ -187,10 +204,18 @@ export class VxlanTunnel {
   }
 }
 
-function write(access: RouteAccess, operations: readonly RouteOperation[]): string[] {
+function write(access: RouteAccess, operations: readonly RouteOperation[]): OperationFailure[] {
   if (operations.length === 0) return [];
   return access
     .apply(operations)
-    .filter(({ error, operation }) => !(operation.kind === "delete-neighbour" && isNotFound(error)))
-    .map(({ error }) => error.message);
+    .filter(({ error, operation }) => !(operation.kind === "delete-neighbour" && isNotFound(error)));
+}
+
+/** A failed neighbor entry affects one remote node, not the device. */
+function deviceFault(failures: readonly OperationFailure[]): TunnelFault | undefined {
+  const failure = failures.find(({ operation }) => !("neighbour" in operation));
+  if (failure === undefined) return undefined;
+  if (failure.operation.kind === "add-vxlan" && hasErrno(failure.error, "EOPNOTSUPP"))
+    return { cause: "no-kernel-support" };
+  return { cause: "failed", error: failure.error.message };
 }

@@ -14,6 +14,7 @@ import { type DeviceResult, type DeviceWork, NO_DEVICE_WORK } from "../device/de
 import type { DriftItem } from "../drift/drift-report.ts";
 import type { Kernel, RouteAccess, WireguardAccess } from "../kernel/kernel.ts";
 import type { Interfaces } from "../manager/interfaces.ts";
+import type { TunnelFault, TunnelState } from "../protection/tunnel-check.ts";
 import type { Family } from "../render/statements.ts";
 import type { WireguardStatusUpdate } from "../status.ts";
 import { hostMtu, tunnelMtu } from "../tunnel/host-mtu.ts";
@@ -71,6 +72,8 @@ export class WireguardDeviceManager implements DeviceWork {
   #isInSync = false;
   #nextCheckMs = 0;
   #isMissing = false;
+  /** Why the device or its routing rule could not be set up. A failed route to one peer does not count. */
+  #error: string | undefined;
   /** Why it has no threads of its own, as last told; "" for no reason. */
   #unthreaded = "";
   /** What earlier settings left is gone. */
@@ -114,6 +117,18 @@ export class WireguardDeviceManager implements DeviceWork {
       this.#hosts.onUpdate(message);
   }
 
+  state(): TunnelState | undefined {
+    return this.#isOn
+      ? { type: "WireGuard", device: this.#name, family: this.#family, fault: this.#fault() }
+      : undefined;
+  }
+
+  #fault(): TunnelFault | undefined {
+    if (this.#isMissing) return { cause: "no-kernel-support" };
+    if (this.#error !== undefined) return { cause: "failed", error: this.#error };
+    return this.#hosts.publishedKey === this.#publicKey ? undefined : { cause: "key-not-published" };
+  }
+
   queueResync(): void {
     this.#isDue = true;
   }
@@ -152,6 +167,7 @@ export class WireguardDeviceManager implements DeviceWork {
       warnings: [],
       isThreadingChanged: false,
       isMissing: false,
+      isRouted: false,
     };
     try {
       this.#clearLeftovers(round);
@@ -165,7 +181,7 @@ export class WireguardDeviceManager implements DeviceWork {
     this.#isClean = !this.#isOn && failures.length === 0 && writes === 0;
     this.#nextCheckMs = nowMs + (failures.length > 0 ? RETRY_MS : CHECK_MS);
     const { warnings } = round;
-    if (isMissing && !this.#isMissing) warnings.push(`This kernel has no WireGuard: ${this.#name} is missing`);
+    this.#error = round.isRouted ? undefined : failures[0];
     const isOwnWork = wasAsked || isMissing || this.#isMissing;
     this.#isMissing = isMissing;
     this.#tell();
@@ -303,7 +319,9 @@ export class WireguardDeviceManager implements DeviceWork {
     write(round, planRoutes(table, device, plan, access.routes({ family, table }), family));
     // A route that fails is one host's; without the rule nobody's packets are encrypted.
     if (!isReady) return;
+    const routeFailures = round.failures.length;
     write(round, planRules(this.#ownRule(), table, rulesOf(access, family)));
+    round.isRouted = round.failures.length === routeFailures;
   }
 
   #ownRule(): ReturnType<typeof ownRule> {
@@ -390,6 +408,8 @@ interface Round {
   isThreadingChanged: boolean;
   writes: number;
   isMissing: boolean;
+  /** The device and its routing rule are in place. */
+  isRouted: boolean;
 }
 
 /** With WireGuard off, the bit of the mark is not known: every rule of this form that asks our table is ours. */

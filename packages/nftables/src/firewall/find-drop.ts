@@ -24,7 +24,11 @@ const MAX_EVALUATIONS = 100_000;
  * Returns the first probe that the chain certainly drops. A condition that cannot be evaluated (an ipset, a rate limit)
  * is resolved in the probe's favor. Chains named in `skip` are treated as empty and are not read.
  */
-export function findDrop<P extends Probe>(chain: ForwardChain, probes: readonly P[], skip: ReadonlySet<string>): Drop<P> | undefined {
+export function findDrop<P extends Probe>(
+  chain: ForwardChain,
+  probes: readonly P[],
+  skip: ReadonlySet<string>,
+): Drop<P> | undefined {
   let evaluations = 0;
   for (const probe of probes) {
     if (chain.family === (probe.family === 4 ? "ip6" : "ip")) continue;

@@ -8,7 +8,17 @@ import type { FirewallRule, ForwardChain, XtExtension } from "./forward-chain.ts
 /** Offsets and flags of `struct ipt_entry` and `struct ip6t_entry`. `source` is an offset in the IP header. */
 const LAYOUTS = {
   4: { addressBytes: 4, source: 12, protocol: 80, flags: 82, target: 88, next: 90, matches: 112, goto: 2, fragment: 1 },
-  6: { addressBytes: 16, source: 8, protocol: 128, flags: 131, target: 140, next: 142, matches: 168, goto: 4, fragment: 0 },
+  6: {
+    addressBytes: 16,
+    source: 8,
+    protocol: 128,
+    flags: 131,
+    target: 140,
+    next: 142,
+    matches: 168,
+    goto: 4,
+    fragment: 0,
+  },
 } as const;
 type Layout = (typeof LAYOUTS)[4 | 6];
 /** IPT_INV_* */
@@ -21,7 +31,8 @@ const IFNAMSIZ = 16;
 export function legacyForwardChain(family: 4 | 6, table: string, { entries, forward }: LegacyTable): ForwardChain {
   const layout = LAYOUTS[family];
   const after = (at: number): number => at + entries.readUInt16LE(at + layout.next);
-  const targetAt = (at: number): XtExtension => extensionAt("target", entries, at + entries.readUInt16LE(at + layout.target));
+  const targetAt = (at: number): XtExtension =>
+    extensionAt("target", entries, at + entries.readUInt16LE(at + layout.target));
   const names = new Map([[forward.start, "FORWARD"]]);
   // An ERROR entry precedes each user-defined chain and holds its name. One more ends the table.
   for (let at = 0; at < entries.length; at = after(at)) {
@@ -44,7 +55,11 @@ export function legacyForwardChain(family: 4 | 6, table: string, { entries, forw
     const onlyFragments = (entry.readUInt8(layout.flags) & layout.fragment) !== 0 && (inverted & INVERT.fragment) === 0;
     if (onlyFragments) return [];
     const rule: FirewallRule[number][] = headerTests(entry, layout, inverted);
-    for (let match: number = layout.matches; match < entry.readUInt16LE(layout.target); match += entry.readUInt16LE(match))
+    for (
+      let match: number = layout.matches;
+      match < entry.readUInt16LE(layout.target);
+      match += entry.readUInt16LE(match)
+    )
       rule.push(extensionAt("match", entry, match));
     const target = targetAt(at);
     if (target.extension !== "") return [...rule, target];
@@ -59,7 +74,11 @@ export function legacyForwardChain(family: 4 | 6, table: string, { entries, forw
     policy: targetAt(forward.policy).info.readInt32LE(0) === CODE.drop ? "drop" : "accept",
     rules(chain) {
       const rules: FirewallRule[] = [];
-      for (let at = starts.get(chain) ?? forward.policy; at !== forward.policy && targetAt(at).extension !== "ERROR"; at = after(at))
+      for (
+        let at = starts.get(chain) ?? forward.policy;
+        at !== forward.policy && targetAt(at).extension !== "ERROR";
+        at = after(at)
+      )
         rules.push(ruleAt(at));
       return rules;
     },
@@ -83,7 +102,13 @@ function headerTests(entry: Buffer, layout: Layout, inverted: number): Expressio
   const field = (value: Expression, at: number, bytes: number, flag: number): Expression[] =>
     test(value, entry.subarray(at, at + bytes), entry.subarray(at + 2 * bytes, at + 3 * bytes), flag);
   const length = layout.addressBytes;
-  const address = (at: number): Expression => ({ name: "payload", ...load, base: "network", offset: layout.source + at, length });
+  const address = (at: number): Expression => ({
+    name: "payload",
+    ...load,
+    base: "network",
+    offset: layout.source + at,
+    length,
+  });
   const meta = (key: number): Expression => ({ name: "meta", ...load, key });
   const protocol = entry.readUInt8(layout.protocol);
   return [

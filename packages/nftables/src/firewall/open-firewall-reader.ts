@@ -1,4 +1,13 @@
-import { AttributeReader, hasErrno, type MessageReader, type MessageWriter, NETLINK_NETFILTER, NetlinkSocket, readLegacyTable, writeNfgen } from "@bulrush/netlink";
+import {
+  AttributeReader,
+  hasErrno,
+  type MessageReader,
+  type MessageWriter,
+  NETLINK_NETFILTER,
+  NetlinkSocket,
+  readLegacyTable,
+  writeNfgen,
+} from "@bulrush/netlink";
 import type { ReadExpression } from "../expression/expression.ts";
 import { readChain, writeChain } from "../object/chain-codec.ts";
 import { type KernelElement, readElements, writeElements, writeElementsHead } from "../object/element-codec.ts";
@@ -26,10 +35,15 @@ export function openFirewallReader(): FirewallReader {
   return {
     list: () =>
       (["ip", "ip6", "inet"] as const).flatMap((family) =>
-        socket.dump("List chains", NFT_MSG.GETCHAIN, (writer) => writeNfgen(writer, FAMILY_NUMBER[family]), (message) => {
-          const { table, name, base } = readChain(message, family);
-          return base?.hook === "forward" ? { family, table, name } : undefined;
-        }),
+        socket.dump(
+          "List chains",
+          NFT_MSG.GETCHAIN,
+          (writer) => writeNfgen(writer, FAMILY_NUMBER[family]),
+          (message) => {
+            const { table, name, base } = readChain(message, family);
+            return base?.hook === "forward" ? { family, table, name } : undefined;
+          },
+        ),
       ),
     read: (chain) => readForwardChain(socket, chain),
     readLegacy: () =>
@@ -49,10 +63,12 @@ type Build = (writer: MessageWriter) => void;
 
 function readForwardChain(socket: NetlinkSocket, { family, table, name }: ForwardChainRef): ForwardChain | undefined {
   const op = `Read table ${family} ${table}`;
-  const inFamily = (build: Build): Build => (writer) => {
-    writeNfgen(writer, FAMILY_NUMBER[family]);
-    build(writer);
-  };
+  const inFamily =
+    (build: Build): Build =>
+    (writer) => {
+      writeNfgen(writer, FAMILY_NUMBER[family]);
+      build(writer);
+    };
   function get<T>(type: number, build: Build, decode: (message: MessageReader) => T): T | undefined {
     let found: T | undefined;
     try {
@@ -79,7 +95,11 @@ function readForwardChain(socket: NetlinkSocket, { family, table, name }: Forwar
     return found[0];
   }
 
-  const base = get(NFT_MSG.GETCHAIN, (writer) => writeChain(writer, family, table, name), (message) => readChain(message, family).base);
+  const base = get(
+    NFT_MSG.GETCHAIN,
+    (writer) => writeChain(writer, family, table, name),
+    (message) => readChain(message, family).base,
+  );
   if (base?.hook !== "forward") return undefined;
   if (get(NFT_MSG.GETTABLE, (writer) => writeTable(writer, table), readIsAsleep) !== false) return undefined;
   const keyBytes = cached((set) => get(NFT_MSG.GETSET, (writer) => writeSetRef(writer, table, set), readSet)?.keyBytes);
@@ -91,7 +111,12 @@ function readForwardChain(socket: NetlinkSocket, { family, table, name }: Forwar
     name,
     policy: base.policy,
     rules: cached((chain) =>
-      socket.dump(op, NFT_MSG.GETRULE, inFamily((writer) => writeRulePlace(writer, { table, chain })), (message) => readRule(message).expressions.map(decodeExtension)),
+      socket.dump(
+        op,
+        NFT_MSG.GETRULE,
+        inFamily((writer) => writeRulePlace(writer, { table, chain })),
+        (message) => readRule(message).expressions.map(decodeExtension),
+      ),
     ),
     // The kernel does the lookup, so neither the size nor the type of the set matters.
     lookup(set, keyOf) {

@@ -7,7 +7,15 @@ import type { PayloadExpression } from "../expression/payload.ts";
 import type { RangeExpression } from "../expression/range.ts";
 import type { Verdict } from "../statement.ts";
 import { FAMILY_NUMBER } from "../wire/message-type.ts";
-import { type FirewallRule, type ForwardChain, type Probe, PROBE_PORT, STATE_NEW, TCP_SYN, type XtExtension } from "./forward-chain.ts";
+import {
+  type FirewallRule,
+  type ForwardChain,
+  type Probe,
+  PROBE_PORT,
+  STATE_NEW,
+  TCP_SYN,
+  type XtExtension,
+} from "./forward-chain.ts";
 import { xtMatches } from "./xt-match.ts";
 
 /** The result of one expression: a verdict, whether the rule continues, or undefined if that is not known. */
@@ -63,7 +71,8 @@ export class RuleEvaluator {
       if (step === false) return undefined;
       if (step === undefined) certain = false;
       // A drop by mark carries out a decision made elsewhere, such as by the NetworkPolicy controller of k3s.
-      else if (step !== true) return { verdict: step, certain: certain && !(step.kind === "drop" && this.#ruleReadsMark) };
+      else if (step !== true)
+        return { verdict: step, certain: certain && !(step.kind === "drop" && this.#ruleReadsMark) };
     }
     return undefined;
   }
@@ -72,7 +81,8 @@ export class RuleEvaluator {
     switch (expression.name) {
       case "meta":
       case "ct":
-        if (expression.direction === "load") return this.#store(expression.register, this.#fact(expression.name, expression.key));
+        if (expression.direction === "load")
+          return this.#store(expression.register, this.#fact(expression.name, expression.key));
         this.#mayBeMarked = true;
         return true;
       case "payload":
@@ -86,7 +96,9 @@ export class RuleEvaluator {
       case "lookup":
         return this.#lookup(expression);
       case "immediate":
-        return expression.data instanceof Uint8Array ? this.#store(expression.dreg, expression.data) : (expression.data ?? ACCEPT);
+        return expression.data instanceof Uint8Array
+          ? this.#store(expression.dreg, expression.data)
+          : (expression.data ?? ACCEPT);
       case "match":
         if (expression.extension.endsWith("mark") && this.#mark() === undefined) return undefined;
         return xtMatches(expression, this.#probe);
@@ -133,7 +145,10 @@ export class RuleEvaluator {
 
   #bitwise({ op, sreg, dreg, mask, xor }: BitwiseExpression): Step {
     const value = op === 0 ? this.#load(sreg, mask.length) : undefined;
-    return this.#store(dreg, value?.map((byte, i) => (byte & (mask[i] ?? 0)) ^ (xor[i] ?? 0)));
+    return this.#store(
+      dreg,
+      value?.map((byte, i) => (byte & (mask[i] ?? 0)) ^ (xor[i] ?? 0)),
+    );
   }
 
   #compare({ sreg, op, data }: CmpExpression): Step {

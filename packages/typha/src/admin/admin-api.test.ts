@@ -39,6 +39,7 @@ const OPTIONS: AdminApiOptions = {
   host: "127.0.0.1",
   port: 0,
   tls: undefined,
+  nodes: () => ({ nodes: [] }),
   clients: () => ({ clients: [] }),
   caches: () => ({ caches: [] }),
   status: () => STATUS,

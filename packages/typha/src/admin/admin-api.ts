@@ -10,7 +10,7 @@ import { CONSOLE_HEADERS, type ConsoleFile } from "./console-files.ts";
 import { type CompareAnswer, type CompareQuestion, MAX_COMPARED, parseCompareQuestion } from "./compare.ts";
 import { parseForecastQuestion } from "./forecast-question.ts";
 import { snapshotBody, type SnapshotView } from "./snapshot-body.ts";
-import type { CachesView, ClientsView, StatusView } from "./views.ts";
+import type { CachesView, ClientsView, NodesView, StatusView } from "./views.ts";
 
 export interface AdminApiOptions {
   readonly host: string;
@@ -21,6 +21,7 @@ export interface AdminApiOptions {
   /** May fail: then the answer is HTTP 500. */
   readonly clients: () => ClientsView | Promise<ClientsView>;
   readonly caches: () => CachesView | Promise<CachesView>;
+  readonly nodes: () => NodesView;
   readonly status: () => StatusView;
   /** undefined: there is no such stream. */
   readonly compare: (question: CompareQuestion) => CompareAnswer | undefined;
@@ -71,6 +72,7 @@ export async function serveAdminApi(options: AdminApiOptions): Promise<AdminApi>
   }
   app.get("/api/v1/clients", () => options.clients());
   app.get("/api/v1/caches", () => options.caches());
+  app.get("/api/v1/nodes", () => options.nodes());
   app.get("/api/v1/status", () => options.status());
   app.get("/api/v1/forecast", ({ query }, reply) => {
     const inputs = parseForecastQuestion(query);

@@ -33,6 +33,7 @@ export function clientView(session: ClientSession, duplicate: boolean): ClientVi
     serverSequence: 0,
     sentSequence: place.sentSequence,
     appliedSequence: place.appliedSequence ?? null,
+    ...(place.protection && { protection: place.protection }),
     lagMs: Math.round(place.lagMs),
     bytesSent: place.bytesSent,
     duplicate,

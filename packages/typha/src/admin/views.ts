@@ -1,5 +1,5 @@
 import type { SyncStatus } from "@bulrush/model";
-import type { SyncerType, Welcome } from "@bulrush/proto";
+import type { ProtectionReport, SyncerType, Welcome } from "@bulrush/proto";
 import type { PropagationView } from "../server/propagation.ts";
 import type { LimitReason } from "../limit/connection-limit.ts";
 
@@ -31,11 +31,19 @@ export interface ClientView {
   readonly sentSequence: number;
   /** The last sequence that the client reported as in force; null before its first report. */
   readonly appliedSequence: number | null;
+  /** From the last ack. Absent before the first one, and for clients that are not agents. */
+  readonly protection?: ProtectionReport;
   /** Age of the oldest change that the client's socket does not have. */
   readonly lagMs: number;
   readonly bytesSent: number;
   /** Another live client has the same node name. */
   readonly duplicate: boolean;
+}
+
+/** GET /api/v1/nodes. */
+export interface NodesView {
+  /** Sorted names of the Nodes that should run an agent (AgentNodeSelector); null until the datastore is in sync. */
+  readonly nodes: readonly string[] | null;
 }
 
 /** GET /api/v1/caches: one entry per stream that is served. */

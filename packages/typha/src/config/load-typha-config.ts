@@ -1,4 +1,5 @@
 import { SYNC_PORT } from "@bulrush/proto";
+import { tryParseSelector } from "@bulrush/selector";
 import { loadConfig, type LoadedConfig } from "@bulrush/service";
 import { DEFAULT_SERVER_SETTINGS, type SyncServerSettings } from "../server/settings.ts";
 import type { SyncTlsSettings } from "../server/tls-material.ts";
@@ -28,6 +29,11 @@ export function loadTyphaConfig(sources: ConfigSources): LoadedConfig<TyphaConfi
 
 /** The rules over several settings. Each string is an error that names the settings. */
 function typhaRules(config: TyphaConfig): readonly string[] {
+  const selector = tryParseSelector(config.AgentNodeSelector);
+  return [...tlsRules(config), ...(selector.ok ? [] : [`AgentNodeSelector is invalid: ${selector.error.message}`])];
+}
+
+function tlsRules(config: TyphaConfig): readonly string[] {
   const files: readonly (readonly [string, string])[] = [
     ["ServerKeyFile", config.ServerKeyFile],
     ["ServerCertFile", config.ServerCertFile],

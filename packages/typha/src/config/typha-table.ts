@@ -160,6 +160,11 @@ export const TYPHA_TABLE: ConfigTable<TyphaConfig> = defineConfig<TyphaConfig>({
     doc: "Address of the admin API. Anything but loopback needs the server's TLS settings, and a client certificate of the same CA.",
   },
   AdminPort: { type: port(), default: 9097, doc: "Port of the admin API; 0: not served." },
+  AgentNodeSelector: {
+    type: text(),
+    default: "kubernetes.io/os != 'windows'",
+    doc: "Calico selector for the Nodes that should run an agent. `bulrushctl wait` fails while one of them has no connected agent.",
+  },
   ConsoleDir: {
     type: text(),
     default: "",

@@ -1,4 +1,5 @@
-import type { SyncerCallbacks, Update } from "@bulrush/model";
+import type { NodeResource, SyncerCallbacks, Update } from "@bulrush/model";
+import { parseSelector, type Selector } from "@bulrush/selector";
 
 /**
  * Counts the nodes that pass by on their way into the felix stream.
@@ -6,8 +7,22 @@ import type { SyncerCallbacks, Update } from "@bulrush/model";
  * Invariant: `#names` are the nodes that were sent and not deleted since.
  */
 export class NodeCounter {
-  readonly #names = new Set<string>();
+  /** Whether each node should run an agent. */
+  readonly #names = new Map<string, boolean>();
+  readonly #agentSelector: Selector;
   #isComplete = false;
+
+  /** Throws a SelectorError if `agentSelector` is invalid. */
+  constructor(agentSelector = "all()") {
+    this.#agentSelector = parseSelector(agentSelector);
+  }
+
+  /** Returns the sorted names of the nodes that should run an agent, or undefined until all nodes are known. */
+  agentNodes(): string[] | undefined {
+    return this.#isComplete
+      ? [...this.#names].flatMap(([name, runsAgent]) => (runsAgent ? [name] : [])).sort()
+      : undefined;
+  }
 
   /** undefined until all nodes were known once. After that the last number that is known. */
   get count(): number | undefined {
@@ -32,6 +47,10 @@ export class NodeCounter {
     if (key.type !== "Resource" || key.kind !== "Node") return;
     // A node that cannot be read is a node all the same: its agent connects.
     if (type === "deleted" || (type === "unknown" && value === undefined)) this.#names.delete(key.name);
-    else this.#names.add(key.name);
+    else this.#names.set(key.name, value === undefined || this.#selects(value as Partial<NodeResource>));
+  }
+
+  #selects({ metadata }: Partial<NodeResource>): boolean {
+    return this.#agentSelector.evaluate(new Map(Object.entries(metadata?.labels ?? {})));
   }
 }

@@ -1,5 +1,13 @@
 import type { SyncStatus } from "@bulrush/model";
-import { type Ack, frameMessage, type GoodbyeCode, type Pong, type SyncerType, type Welcome } from "@bulrush/proto";
+import {
+  type Ack,
+  frameMessage,
+  type GoodbyeCode,
+  type Pong,
+  type ProtectionReport,
+  type SyncerType,
+  type Welcome,
+} from "@bulrush/proto";
 import type { Breadcrumb } from "../cache/breadcrumb.ts";
 import { PIECE_BYTES, type Snapshot } from "../cache/snapshot.ts";
 import type { ServedCache } from "../cache/served-cache.ts";
@@ -28,6 +36,7 @@ export interface StreamPlace {
   readonly sentSequence: number;
   /** The last sequence that the client reported as applied. */
   readonly appliedSequence: number | undefined;
+  readonly protection: ProtectionReport | undefined;
   readonly lagMs: number;
   readonly bytesSent: number;
   /** undefined before the welcome. */
@@ -93,6 +102,7 @@ export class ClientStream {
   /** Unanswered since, monotonic. */
   #pingSentMs: number | undefined = undefined;
   #appliedSequence: number | undefined = undefined;
+  #protection: ProtectionReport | undefined = undefined;
 
   constructor(
     context: SessionContext,
@@ -231,6 +241,7 @@ export class ClientStream {
     // Of this stream or of one before it: a client that comes back may be ahead of the snapshot that it is sent.
     const newest = this.#cache.head.sequence;
     if (sequence > newest) return `Sequence ${sequence} is acknowledged, but ${newest} is the newest`;
+    this.#protection = message.protection;
     if (sequence <= (this.#appliedSequence ?? -1)) return undefined;
     const first = this.#appliedSequence === undefined;
     this.#appliedSequence = sequence;
@@ -279,6 +290,7 @@ export class ClientStream {
     return {
       sentSequence: this.#snapshotDoneMs === undefined ? 0 : (this.#crumb?.sequence ?? 0),
       appliedSequence: this.#appliedSequence,
+      protection: this.#protection,
       lagMs: this.lagMs(),
       bytesSent: this.#bytesSent,
       begunWith: this.#begunWith,

@@ -1,0 +1,20 @@
+import { type DataplaneState, type Flow, type FlowVerdict, resolveFlow } from "@bulrush/calc";
+import type { ProtectionProblem } from "@bulrush/dataplane";
+
+/** A policy verdict, with the protection problems that can make the flow behave differently. */
+export type AgentVerdict = FlowVerdict & { readonly problems?: readonly ProtectionProblem[] };
+
+/** Adds the problems of the flow's own pods and those of the whole node. Tunnels do not matter between local pods. */
+export function withProblems(
+  verdict: FlowVerdict,
+  state: DataplaneState,
+  flow: Flow,
+  all: readonly ProtectionProblem[],
+): AgentVerdict {
+  const { source, destination } = resolveFlow(state, flow);
+  const pods = [source, destination].flatMap(({ workload }) => workload?.id.workload ?? []);
+  const problems = all.filter(({ kind, subject }) =>
+    kind === "UnprotectedPod" ? pods.includes(subject) : kind !== "TunnelUnavailable" || pods.length < 2,
+  );
+  return problems.length === 0 ? verdict : { ...verdict, problems };
+}

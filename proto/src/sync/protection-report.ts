@@ -1,0 +1,36 @@
+import { printable } from "@bulrush/base";
+
+/** A condition that leaves pod traffic on a node unprotected or cut off. Newer agents may send new kinds. */
+export interface ReportedProblem {
+  readonly kind: string;
+  readonly subject: string;
+  readonly message: string;
+  readonly remedy: string;
+}
+
+/** What an agent tells the server about the protection of its node. */
+export interface ProtectionReport {
+  /** Number of running local pods, protected or not. */
+  readonly workloads: number;
+  readonly problems: readonly ReportedProblem[];
+  /** Number of problems that did not fit in `problems`. */
+  readonly omitted: number;
+}
+
+/** Problems per report, and UTF-16 code units per field. The largest report fits in a client frame. */
+export const REPORT_LIMITS = { problems: 5, kind: 64, subject: 320, message: 800, remedy: 800 } as const;
+
+/** Truncates a node's problems to {@link REPORT_LIMITS}, keeping the first of each kind ahead of the rest. */
+export function protectionReport({ workloads, problems }: Omit<ProtectionReport, "omitted">): ProtectionReport {
+  const firsts = problems.filter((problem) => problems.find(({ kind }) => kind === problem.kind) === problem);
+  const kept = [...new Set([...firsts, ...problems])].slice(0, REPORT_LIMITS.problems).map((problem) => {
+    const cut = (field: keyof ReportedProblem): string => problem[field].slice(0, REPORT_LIMITS[field]).toWellFormed();
+    return { kind: cut("kind"), subject: cut("subject"), message: cut("message"), remedy: cut("remedy") };
+  });
+  return { workloads, problems: kept, omitted: problems.length - kept.length };
+}
+
+/** Formats a problem and its remedy as one line that is safe to print to a terminal. */
+export function problemText({ kind, message, remedy }: ReportedProblem): string {
+  return printable(`${kind}: ${message}. ${remedy}.`);
+}
