@@ -207,6 +207,18 @@ test("counters go on over dataplanes, and a host that was ready stays so", async
   assert.deepEqual([state.messages, statuses], [9, [true, true]]);
 });
 
+test("problems stay reported until a replacement dataplane has applied", async () => {
+  const { live, at } = await rig();
+  const problems = [{ kind: "UnprotectedPod", subject: "shop/db", message: "", remedy: "" }] as const;
+  const status = { phase: "in-sync", reason: "", ready: true, protection: HEALTHY, counters: COUNTERS } as const;
+  at(0).events.onStatus?.({ ...status, protection: { workloads: 1, problems } });
+  await live.reconfigure(new Map());
+  at(1).events.onStatus?.({ ...status, phase: "programming", ready: false });
+  assert.deepEqual(live.report().problems, problems);
+  at(1).events.onStatus?.(status);
+  assert.deepEqual(live.report().problems, []);
+});
+
 test("LiveDataplane.report() tells what each endpoint is judged by, and what the dataplane has said of it", async () => {
   const { live, started } = await rig();
   assert.deepEqual([live.report().phase, live.report().endpoints], ["starting", []]);
@@ -245,6 +257,7 @@ test("LiveDataplane.report() tells what each endpoint is judged by, and what the
   assert.deepEqual(live.report(), {
     phase: "in-sync",
     reason: "all is written",
+    problems: [],
     endpoints: [
       {
         kind: "host",

@@ -131,7 +131,7 @@ describe("endpoints", () => {
     tiers: [tier("default", { stage: "pre-dnat", ingress: ["GlobalNetworkPolicy/p"] })],
     profiles: [],
   };
-  const report = { phase: "in-sync", reason: "all is written", endpoints: [host, pod] };
+  const report = { phase: "in-sync", reason: "all is written", problems: [], endpoints: [host, pod] };
 
   it("prints what judges each endpoint, and whether it is in the kernel", async () => {
     await agent({ "/api/v1/endpoints": JSON.stringify(report) });

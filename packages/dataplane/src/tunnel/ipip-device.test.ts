@@ -116,13 +116,24 @@ describe("IpipDevice", () => {
     await dataplane.stop();
   });
 
-  it("is told once where the kernel has none, and holds nothing else back", async () => {
+  it("reports a kernel without IPIP, and holds nothing else back", async () => {
     host.routes.missingKinds.add("ipip");
     start();
-    await host.send(dataplane, ON, own("10.65.0.0/32"), IN_SYNC);
+    const node: ToDataplane = {
+      msg: "HostMetadataUpdate",
+      hostname: "oak",
+      ipv4_addr: "192.168.0.1/24",
+      ipv6_addr: "",
+      asnumber: "",
+      labels: new Map(),
+    };
+    await host.send(dataplane, node, ON, own("10.65.0.0/32"), IN_SYNC);
     await host.advance(40_000);
     assert.equal(host.status?.phase, "in-sync");
-    assert.equal(host.logs.filter((line) => line.includes("no IP in IP")).length, 1);
+    assert.match(host.status?.protection.problems[0]?.remedy ?? "", /modprobe ipip/);
+    host.routes.missingKinds.clear();
+    await host.advance(11_000);
+    assert.deepEqual(host.status?.protection.problems, []);
     await dataplane.stop();
   });
 

@@ -391,15 +391,16 @@ describe("WireguardDeviceManager", () => {
     await dataplane.stop();
   });
 
-  it("says once that the kernel has none, has no key then, and holds nothing up", async () => {
+  it("reports a kernel without WireGuard, has no key then, and holds nothing up", async () => {
     kernel.routes.missingKinds.add("wireguard");
     await start(ON, ...CLUSTER, ELM_KEY, keyOf("oak", OWN));
     await kernel.advance(60_000);
     assert.deepEqual([kernel.status?.phase, rules(), table(), told()], ["in-sync", [], [], ["4 "]]);
-    assert.equal(kernel.logs.filter((line) => line.includes("no WireGuard")).length, 1);
+    assert.match(kernel.status?.protection.problems[0]?.remedy ?? "", /modprobe wireguard/);
     kernel.routes.missingKinds.clear();
     await kernel.advance(11_000);
     assert.deepEqual(device()?.publicKey, OWN, "it is there as soon as the kernel can");
+    assert.deepEqual(kernel.status?.protection.problems, []);
     await dataplane.stop();
   });
 
@@ -409,6 +410,7 @@ describe("WireguardDeviceManager", () => {
     assert.ok(kernel.logs.some((line) => line.includes("Apply")));
     await kernel.advance(3000);
     assert.deepEqual([device()?.publicKey, kernel.status?.phase], [OWN, "in-sync"]);
+    assert.match(kernel.status?.protection.problems[0]?.message ?? "", /does not have the device's public key/);
     await dataplane.stop();
   });
 

@@ -151,6 +151,7 @@ const ROWS: readonly Row[] = [
   ["Workers", { takes: [["0", 0]], refuses: ["-1", "65"], none: 0 }, 0],
   ["AdminHost", HOST, "localhost"],
   ["AdminPort", PORT, 9097],
+  ["AgentNodeSelector", TEXT, "kubernetes.io/os != 'windows'"],
   ["ConsoleDir", TEXT, ""],
   ["StaleAfterSecs", SECONDS, 120],
   ["MaxConnectionsUpperLimit", COUNT, 10_000],
