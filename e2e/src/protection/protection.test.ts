@@ -108,6 +108,38 @@ labTests(import.meta.filename, () => {
     await readiness(200);
   });
 
+  test("a running pod with no interface on its node is named everywhere", options, async () => {
+    const pod = {
+      apiVersion: "v1",
+      kind: "Pod",
+      metadata: { name: "detached", namespace: "world", labels: { role: "server" } },
+      spec: { nodeName: "host-a", containers: [{ name: "app", image: "app" }] },
+      status: { phase: "Running", podIP: "10.65.1.50" },
+    };
+    // Without a refresh the lab creates no veth for the pod.
+    writeManifest(join(MANIFESTS, "detached.json"), [pod]);
+    const problem = /UnprotectedPod: .*world\/detached/;
+    assert.match(await readiness(503), problem);
+    assert.match((await waitFails(/Node host-a: /)).stderr, problem);
+    assert.match(ctl("endpoints", ...SOCKET).stdout, /^world\/detached .* unprotected$/m);
+    const { stdout } = ctl(
+      "explain",
+      "--agent",
+      "--from",
+      "10.65.1.12",
+      "--to",
+      "10.65.1.50",
+      "--port",
+      "80",
+      ...SOCKET,
+    );
+    assert.match(stdout, /^unprotected /);
+    assert.match(stdout, problem);
+    assert.match(explain(), /^deny /);
+    await session.refresh();
+    await readiness(200);
+  });
+
   test("wait names a Node whose agent has stopped", options, async () => {
     await session.cluster.agent("host-a").stop();
     await waitFails(/No agent is connected from host-a\./);

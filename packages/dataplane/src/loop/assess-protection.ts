@@ -8,6 +8,11 @@ export function assessProtection({ forwarding, programmer, state }: Running, int
   const pods = state.attachments.assess(programmer.isSupported(state.ruleset.pods.bridgeTable));
   return {
     workloads: pods.workloads,
-    problems: [...pods.problems, ...proxyModeProblems(interfaces), ...forwarding.problems(), ...state.tunnelCheck.problems()],
+    problems: [
+      ...pods.problems,
+      ...proxyModeProblems(interfaces),
+      ...forwarding.problems(),
+      ...state.tunnelCheck.problems(),
+    ],
   };
 }

@@ -71,7 +71,7 @@ export function createHostState(config: DataplaneConfig, interfaces: Interfaces,
   const mtuFile = new MtuFile(config, interfaces);
   const { tables } = ruleset;
   const wireguard = [...tables.keys()].map((family) => new WireguardDeviceManager(family, config, interfaces));
-  const tunnelCheck = new TunnelCheck(config, [...routes.vxlanTunnels(), ipip, ...wireguard]);
+  const tunnelCheck = new TunnelCheck(config, endpoints, [...routes.vxlanTunnels(), ipip, ...wireguard]);
   const offload = new FlowtableDevices({ config, tables, endpoints, interfaces, hostEndpoints });
   const reachability = new LocalReachability({ config, endpoints, migrations, interfaces, ...hooks });
   const statuses = new EndpointStatuses({ endpoints, hostEndpoints, interfaces, sysctls });

@@ -5,7 +5,7 @@ import { kernelTests } from "@bulrush/netlink/testing";
 import type { ToDataplane } from "@bulrush/proto";
 import { startKernelDataplane, until } from "../testing/kernel-dataplane.ts";
 import { KernelLab } from "../testing/kernel-lab.ts";
-import { clusterRoute, encapsulation, IN_SYNC, tunnelEnd } from "../testing/messages.ts";
+import { clusterRoute, encapsulation, IN_SYNC, tunnelEnd, workload } from "../testing/messages.ts";
 import { MAC_A, ON } from "../testing/vxlan-ends.ts";
 
 const node = (hostname: string, ipv4_addr: string): ToDataplane => ({
@@ -63,6 +63,14 @@ kernelTests(import.meta.filename, () => {
     const broken = tunnelEnd("fir", "10.65.2.0, 01:00:5e:00:00:01, 192.168.7.3");
     await send(ON, NODE, ownEnd("192.168.7.1"), ...joining, broken, IN_SYNC);
     assert.equal(problems(), "");
+  });
+
+  test("needs no IPv6 tunnel on an IPv4 node until a pod has an IPv6 address", options, async (t) => {
+    const { send, problems } = start(t);
+    await send(encapsulation({ vxlan_enabled: true, vxlan_enabled_v6: true }), NODE, ownEnd("192.168.7.1"), IN_SYNC);
+    assert.equal(problems(), "");
+    await send(workload("a", { ipv6_nets: ["fd65::1/128"] }));
+    assert.match(problems(), /vxlan-v6.calico .* has no IPv6 address/);
   });
 
   test("reports IPIP without kernel support or a tunnel address, until it is disabled", options, async (t) => {

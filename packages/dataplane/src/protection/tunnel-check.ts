@@ -1,5 +1,6 @@
 import type { HostMetadataUpdate, ToDataplane } from "@bulrush/proto";
 import type { DataplaneConfig } from "../config/dataplane-config.ts";
+import type { WorkloadEndpoints } from "../manager/workload-endpoints.ts";
 import type { Family } from "../render/statements.ts";
 import type { ProtectionProblem } from "./protection.ts";
 
@@ -25,11 +26,13 @@ export interface Tunnel {
 /** Reports the tunnels that are enabled but cannot be built. */
 export class TunnelCheck {
   readonly #config: DataplaneConfig;
+  readonly #endpoints: WorkloadEndpoints;
   readonly #tunnels: readonly Tunnel[];
   #node: HostMetadataUpdate | undefined;
 
-  constructor(config: DataplaneConfig, tunnels: readonly Tunnel[]) {
+  constructor(config: DataplaneConfig, endpoints: WorkloadEndpoints, tunnels: readonly Tunnel[]) {
     this.#config = config;
+    this.#endpoints = endpoints;
     this.#tunnels = tunnels;
   }
 
@@ -39,17 +42,26 @@ export class TunnelCheck {
     else if (message.msg === "HostMetadataRemove") this.#node = undefined;
   }
 
-  problems(hasPods: boolean): ProtectionProblem[] {
-    // A host with neither a Node nor pods only enforces host endpoint policy, and is not part of the overlay.
-    if (this.#config.routeSyncDisabled || (this.#node === undefined && !hasPods)) return [];
+  problems(): ProtectionProblem[] {
+    if (this.#config.routeSyncDisabled) return [];
     return this.#tunnels.flatMap((tunnel): ProtectionProblem[] => {
       const state = tunnel.state();
       const found = state && this.#diagnose(state);
-      if (state === undefined || found === undefined) return [];
+      if (state === undefined || found === undefined || !this.#uses(state.family)) return [];
       const effect = state.type === "WireGuard" ? "is not encrypted" : "can fail";
       const message = `${state.type} tunnel ${state.device} is unavailable, so pod traffic between nodes ${effect}: ${found.cause}`;
       return [{ kind: "TunnelUnavailable", subject: state.device, message, remedy: found.remedy }];
     });
+  }
+
+  /** Whether pods on this host have, or will have, addresses of the family. A dual-stack cluster may have single-stack nodes. */
+  #uses(family: Family): boolean {
+    if ([...this.#endpoints.all()].some(({ endpoint }) => endpoint[`ipv${family}_nets`].length > 0)) return true;
+    const node = this.#node;
+    // A host with neither a Node nor pods only enforces host endpoint policy.
+    if (node === undefined) return false;
+    if (node.pod_cidrs !== undefined) return node.pod_cidrs.some((cidr) => cidr.includes(":") === (family === 6));
+    return node[`ipv${family}_addr`] !== "" || (node.ipv4_addr === "" && node.ipv6_addr === "");
   }
 
   #diagnose({ type, device, family, fault }: TunnelState): { cause: string; remedy: string } | undefined {
