@@ -102,6 +102,9 @@ importers:
       '@bulrush/typha':
         specifier: workspace:*
         version: link:../packages/typha
+      '@kubernetes/client-node':
+        specifier: 2.0.1
+        version: 2.0.1(bare-buffer@3.7.3)
       '@peculiar/x509':
         specifier: 2.2.0
         version: 2.2.0

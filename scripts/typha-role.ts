@@ -4,7 +4,7 @@ import { sourcesOf } from "../packages/datastore/src/kubernetes/driver/source.ts
 import { kindsOf } from "../packages/datastore/src/syncer/table.ts";
 
 /** Where the role stands, from the root of the project on. */
-export const TYPHA_ROLE_FILE = "deploy/rbac/typha-role.yaml";
+export const TYPHA_ROLE_FILE = "deploy/helm/bulrush/files/typha-role.yaml";
 
 /** Read once at the start: where a Calico before version 3 says its version. Nobody else may be mistaken for empty. */
 const LEGACY = { group: "crd.projectcalico.org", plural: "globalconfigs" } as const;

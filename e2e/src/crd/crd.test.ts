@@ -178,7 +178,7 @@ describe("deploy/crds", { skip: skipWithoutKube() }, () => {
 
   test("the role of Typha lets its account list what it names, and change nothing", async () => {
     const rbac = "/apis/rbac.authorization.k8s.io/v1";
-    const role = readFileSync(join(ROOT, "deploy", "rbac", "typha-role.yaml"), "utf8");
+    const role = readFileSync(join(ROOT, "deploy/helm/bulrush/files/typha-role.yaml"), "utf8");
     assert.equal((await kube.admin.request("POST", `${rbac}/clusterroles`, role, "application/yaml")).status, 201);
     const account: KubeObject = {
       apiVersion: "v1",

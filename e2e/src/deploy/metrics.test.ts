@@ -4,15 +4,13 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
+import { parse } from "yaml";
 import { freePorts } from "../kube/free-ports.ts";
 import { labTests } from "../lab/lab-test.ts";
 import { LabNetwork } from "../lab/network.ts";
 import { Program } from "../lab/program.ts";
-import { buildKustomization } from "./kustomize.ts";
-import { KUSTOMIZE } from "./variants.ts";
-import { find } from "./workload.ts";
+import { CHART } from "./chart.ts";
 
-const OBJECTS = buildKustomization(join(KUSTOMIZE, "overlays", "full"));
 const NAME = /\b(?:typha|felix|bulrush|process|nodejs)_[a-z_]+\b/g;
 /** What stands where a metric does. */
 const NO_METRICS: ReadonlySet<string> = new Set(["process_metrics"]);
@@ -72,7 +70,7 @@ interface Rule {
 }
 
 function alerts(): readonly Rule[] {
-  const { groups } = find(OBJECTS, "PrometheusRule", "bulrush")["spec"] as {
+  const { groups } = parse(readFileSync(join(CHART, "files", "alerts.yaml"), "utf8")) as {
     groups: readonly { rules: readonly Rule[] }[];
   };
   return groups.flatMap(({ rules }) => rules);
@@ -80,8 +78,7 @@ function alerts(): readonly Rule[] {
 
 /** All expressions of a dashboard, by the title of their panel. */
 function expressions(name: string): readonly (readonly [title: string, expr: string])[] {
-  const data = find(OBJECTS, "ConfigMap", "grafana-dashboards-config")["data"] as Readonly<Record<string, string>>;
-  const { panels } = JSON.parse(data[name] ?? "") as {
+  const { panels } = JSON.parse(readFileSync(join(CHART, "files", name), "utf8")) as {
     panels: readonly { title: string; targets?: readonly { expr: string }[] }[];
   };
   return panels.flatMap(({ title, targets = [] }) => targets.map(({ expr }) => [title, expr] as const));

@@ -1,4 +1,4 @@
-/** An agent's account with the rights of the overlay tunnel-addresses, and nothing else, on both groups of a real API server. */
+/** The chart's RBAC for agent.tunnelAddresses is sufficient in both API groups, on a real API server. */
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -7,9 +7,7 @@ import { openDatastoreWriter, reconcileTunnelAddresses } from "@bulrush/datastor
 import { CALICO_CRD_V1, CALICO_V3 } from "@bulrush/model";
 import { skipWithoutKube } from "../kube/binaries.ts";
 import { KubeServer } from "../kube/kube-server.ts";
-import { buildKustomization } from "./kustomize.ts";
-import { DEPLOY } from "./manifest.ts";
-import { KUSTOMIZE } from "./variants.ts";
+import { DEPLOY, render } from "./chart.ts";
 
 const LIMIT_MS = 120_000;
 const RIGHTS: ReadonlySet<string> = new Set([
@@ -28,7 +26,7 @@ for (const apiVersion of [CALICO_V3, CALICO_CRD_V1]) {
     const { admin } = kube;
     await admin.installCrds(join(DEPLOY, "crds", apiVersion.split("/")[0] ?? ""));
     await admin.apply({ apiVersion: "v1", kind: "Namespace", metadata: { name: "kube-system" } });
-    for (const object of buildKustomization(join(KUSTOMIZE, "overlays", "tunnel-addresses")))
+    for (const object of await render(["--no-hooks", "--set=agent.tunnelAddresses=true"]))
       if (RIGHTS.has(object.kind)) await admin.apply(object);
     const node = { apiVersion: "v1", kind: "Node", metadata: { name: "n1" } };
     await admin.create(node);

@@ -10,7 +10,12 @@ import { TYPHA_TABLE } from "@bulrush/typha";
 import { SCENARIOS } from "../scenario/registry.ts";
 
 const ROOT = join(import.meta.dirname, "..", "..", "..");
-const PAGES = [...globSync("docs/*.md", { cwd: ROOT }), "deploy/README.md", "README.md"].sort();
+const PAGES = [
+  ...globSync("docs/*.md", { cwd: ROOT }),
+  "deploy/README.md",
+  "deploy/helm/bulrush/README.md",
+  "README.md",
+].sort();
 const textOf = (page: string): string => readFileSync(join(ROOT, page), "utf8");
 
 /** Every match of a pattern's first group, with the page. */
@@ -182,8 +187,8 @@ test("commands that need nothing but a clone work as they stand", () => {
     const { status, stderr } = spawnSync("sh", ["-c", line], { cwd: ROOT, encoding: "utf8" });
     assert.equal(status, 0, `${page}: ${line}\n${stderr}`);
   }
-  // The others of these blocks are the two that the README begins with, and what only starts them.
-  for (const [page, line] of blocks("sh"))
+  // The real-cluster scenario runs the guide's blocks. Any other `sh` block must work in a plain clone.
+  for (const [page, line] of blocks("sh").filter(([name]) => name !== "docs/getting-started.md"))
     assert.match(line, /^(?:npm (?:start|test)\b|node_modules\/\.bin\/)/, `${page}: ${line}`);
 });
 

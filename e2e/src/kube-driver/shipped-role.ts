@@ -5,7 +5,13 @@ import type { KubeAdmin, KubeObject } from "../kube/kube-admin.ts";
 import { KubeRefusal } from "../kube/kube-admin.ts";
 
 /** Typha's role as it is shipped. */
-const TYPHA_ROLE_FILE: string = join(import.meta.dirname, "..", "..", "..", "deploy", "rbac", "typha-role.yaml");
+const TYPHA_ROLE_FILE: string = join(
+  import.meta.dirname,
+  "..",
+  "..",
+  "..",
+  "deploy/helm/bulrush/files/typha-role.yaml",
+);
 
 const RBAC = "rbac.authorization.k8s.io";
 const NAMESPACE = "default";

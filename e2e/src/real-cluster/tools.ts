@@ -34,6 +34,16 @@ export async function helmBinary(): Promise<string> {
   return join(await condaPackage("kubernetes-helm", "4.2.0"), "helm");
 }
 
+/** Path of Helm 3, which the chart also supports. Does not need root. */
+export async function helm3Binary(): Promise<string> {
+  return join(await condaPackage("kubernetes-helm", "3.19.0"), "helm");
+}
+
+/** Directory with the kubelet, kube-proxy and the control plane's programs. Does not need root. */
+export function kubernetesDirectory(): Promise<string> {
+  return condaPackage("kubernetes-server", KUBERNETES_VERSION);
+}
+
 /** Path of `kubectl`. Does not need root. */
 export async function kubectlBinary(): Promise<string> {
   return join(await condaPackage("kubernetes-client", KUBERNETES_VERSION), "kubectl");
@@ -92,7 +102,7 @@ export async function installClusterTools(): Promise<string[]> {
   if (process.getuid?.() !== 0 || !isOnPath("apt-get"))
     throw new Error("Cannot set up the real cluster: it needs root on Debian or a derivative.");
   const clients = [await helmBinary(), await kubectlBinary(), (await prometheusBinaries()).prometheus];
-  const kubernetes = await condaPackage("kubernetes-server", KUBERNETES_VERSION);
+  const kubernetes = await kubernetesDirectory();
   await installSystemPrograms();
   const runtime = await runtimePackages();
   await install({ cwd: REPOSITORY, stderr: "inherit" })`npm run --silent setup:kube`;

@@ -2,7 +2,8 @@ groups:
   - name: bulrush-typha
     rules:
       - alert: TyphaDown
-        expr: absent(up{job="calico-typha"} == 1)
+        # Not up{job=...}: job names depend on how Prometheus discovers its targets.
+        expr: absent(bulrush_typha_kind_in_sync)
         for: 5m
         labels:
           severity: critical
@@ -110,6 +111,46 @@ groups:
           summary: Two agents call themselves by one node name; bulrushctl clients shows them.
   - name: bulrush-agent
     rules:
+      - alert: PodsUnprotected
+        expr: bulrush_agent_protection_problems{kind="UnprotectedPod"} > 0
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: Network policy is not enforced for {{ $value }} pod(s) on {{ $labels.instance }}.
+          description: >-
+            The agent's log names the pods. Attach them with a veth-based CNI plugin and recreate them.
+            See docs/troubleshooting.md#unprotectedpod.
+      - alert: TunnelUnavailable
+        expr: bulrush_agent_protection_problems{kind="TunnelUnavailable"} > 0
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: The agent on {{ $labels.instance }} cannot build a tunnel to the other nodes.
+          description: >-
+            The agent's log names what is missing. Check the node's address, tunnel address and kernel modules.
+            See docs/troubleshooting.md#tunnelunavailable.
+      - alert: PodForwardingBlocked
+        expr: bulrush_agent_protection_problems{kind="ForwardingBlocked"} > 0
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: Another firewall on {{ $labels.instance }} drops forwarded pod traffic.
+          description: >-
+            The agent's log names the chain. Accept traffic from and to the pod CIDRs in that chain.
+            See docs/troubleshooting.md#forwardingblocked.
+      - alert: AgentProtectionProblem
+        expr: bulrush_agent_protection_problems{kind!~"UnprotectedPod|TunnelUnavailable|ForwardingBlocked"} > 0
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: The agent on {{ $labels.instance }} reports {{ $labels.kind }}.
+          description: >-
+            The agent's log and readiness text give the cause and the remedy.
+            See docs/troubleshooting.md#protection-problems.
       - alert: AgentWithoutSource
         expr: bulrush_source_connected == 0
         for: 10m
@@ -143,7 +184,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} was sent what it could not use as it is; the log names it."
       - alert: AgentMemoryGrows
-        expr: process_resident_memory_bytes{job="bulrush-agent"} > 1.5e9
+        expr: process_resident_memory_bytes > 1.5e9 and on (job, instance) felix_resync_state
         for: 30m
         labels:
           severity: warning

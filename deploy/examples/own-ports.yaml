@@ -1,4 +1,6 @@
-# Put the nodes' own networks here.
+# Restricts access to Bulrush's host ports. See "Ports" in deploy/README.md.
+
+# List the nodes' networks here.
 apiVersion: projectcalico.org/v3
 kind: GlobalNetworkSet
 metadata:
@@ -66,40 +68,3 @@ spec:
           - 9091
           - 9093
           - 9097:9099
----
-# Where Typha is no pod on the host's network: the same for its pods.
-apiVersion: networking.k8s.io/v1
-kind: NetworkPolicy
-metadata:
-  name: calico-typha
-  namespace: kube-system
-  labels:
-    k8s-app: calico-typha
-spec:
-  podSelector:
-    matchLabels:
-      k8s-app: calico-typha
-  policyTypes:
-    - Ingress
-  ingress:
-    - ports:
-        - port: 5473
-          protocol: TCP
-        - port: 9093
-          protocol: TCP
----
-# The autoscaler of the replica ladder listens on nothing.
-apiVersion: networking.k8s.io/v1
-kind: NetworkPolicy
-metadata:
-  name: calico-typha-autoscaler
-  namespace: kube-system
-  labels:
-    k8s-app: calico-typha-autoscaler
-spec:
-  podSelector:
-    matchLabels:
-      k8s-app: calico-typha-autoscaler
-  policyTypes:
-    - Ingress
-  ingress: []

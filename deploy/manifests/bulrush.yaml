@@ -1,0 +1,537 @@
+# Generated from deploy/helm/bulrush by "npm run generate:manifests". Do not edit.
+---
+# Source: bulrush/templates/typha/rbac.yaml
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  labels:
+    app.kubernetes.io/component: calico-typha
+    app.kubernetes.io/instance: bulrush
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/version: 0.1.0
+    k8s-app: calico-typha
+  name: bulrush-typha
+  namespace: kube-system
+---
+# Source: bulrush/templates/typha/rbac.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  labels:
+    app.kubernetes.io/component: calico-typha
+    app.kubernetes.io/instance: bulrush
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/version: 0.1.0
+    k8s-app: calico-typha
+  name: bulrush-typha
+rules:
+  - apiGroups:
+    - ""
+    resources:
+    - namespaces
+    - nodes
+    - pods
+    - serviceaccounts
+    - services
+    verbs:
+    - get
+    - list
+    - watch
+  - apiGroups:
+    - crd.projectcalico.org
+    resources:
+    - bgpconfigurations
+    - bgpfilters
+    - bgppeers
+    - blockaffinities
+    - caliconodestatuses
+    - clusterinformations
+    - felixconfigurations
+    - globalconfigs
+    - globalnetworkpolicies
+    - globalnetworksets
+    - hostendpoints
+    - ipamblocks
+    - ippools
+    - networkpolicies
+    - networksets
+    - stagedglobalnetworkpolicies
+    - stagedkubernetesnetworkpolicies
+    - stagednetworkpolicies
+    - tiers
+    verbs:
+    - get
+    - list
+    - watch
+  - apiGroups:
+    - discovery.k8s.io
+    resources:
+    - endpointslices
+    verbs:
+    - get
+    - list
+    - watch
+  - apiGroups:
+    - kubevirt.io
+    resources:
+    - virtualmachineinstancemigrations
+    verbs:
+    - get
+    - list
+    - watch
+  - apiGroups:
+    - networking.k8s.io
+    resources:
+    - networkpolicies
+    verbs:
+    - get
+    - list
+    - watch
+  - apiGroups:
+    - policy.networking.k8s.io
+    resources:
+    - clusternetworkpolicies
+    verbs:
+    - get
+    - list
+    - watch
+  - apiGroups:
+    - projectcalico.org
+    resources:
+    - bgpconfigurations
+    - bgpfilters
+    - bgppeers
+    - blockaffinities
+    - caliconodestatuses
+    - clusterinformations
+    - felixconfigurations
+    - globalnetworkpolicies
+    - globalnetworksets
+    - hostendpoints
+    - ipamblocks
+    - ippools
+    - networkpolicies
+    - networksets
+    - stagedglobalnetworkpolicies
+    - stagedkubernetesnetworkpolicies
+    - stagednetworkpolicies
+    - tiers
+    verbs:
+    - get
+    - list
+    - watch
+---
+# Source: bulrush/templates/typha/rbac.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  labels:
+    app.kubernetes.io/component: calico-typha
+    app.kubernetes.io/instance: bulrush
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/version: 0.1.0
+    k8s-app: calico-typha
+  name: bulrush-typha
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: bulrush-typha
+subjects:
+  - kind: ServiceAccount
+    name: bulrush-typha
+    namespace: "kube-system"
+---
+# Source: bulrush/templates/typha/service.yaml
+# Agents and Typha replicas find each other through this Service's EndpointSlices.
+apiVersion: v1
+kind: Service
+metadata:
+  name: calico-typha
+  namespace: "kube-system"
+  labels:
+    k8s-app: calico-typha
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/instance: "bulrush"
+    app.kubernetes.io/component: calico-typha
+    app.kubernetes.io/version: "0.1.0"
+spec:
+  selector:
+    k8s-app: calico-typha
+  ports:
+    - name: calico-typha
+      port: 5473
+      protocol: TCP
+      targetPort: calico-typha
+---
+# Source: bulrush/templates/typha/deployment.yaml
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: calico-typha
+  namespace: "kube-system"
+  labels:
+    k8s-app: calico-typha
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/instance: "bulrush"
+    app.kubernetes.io/component: calico-typha
+    app.kubernetes.io/version: "0.1.0"
+spec:
+  replicas: 1
+  revisionHistoryLimit: 2
+  selector:
+    matchLabels:
+      k8s-app: calico-typha
+  strategy:
+    type: RollingUpdate
+    rollingUpdate:
+      maxSurge: 100%
+      # Without a spare node, a new replica can start only after an old one has released the host port.
+      maxUnavailable: 1
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/component: calico-typha
+        app.kubernetes.io/instance: bulrush
+        app.kubernetes.io/name: bulrush
+        k8s-app: calico-typha
+      annotations:
+        cluster-autoscaler.kubernetes.io/safe-to-evict: "true"
+    spec:
+      serviceAccountName: bulrush-typha
+      terminationGracePeriodSeconds: 300
+      hostNetwork: true
+      dnsPolicy: Default
+      enableServiceLinks: false
+      priorityClassName: "system-cluster-critical"
+      nodeSelector:
+        kubernetes.io/os: linux
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 10001
+        runAsGroup: 10001
+        fsGroup: 10001
+        seccompProfile:
+          type: RuntimeDefault
+      tolerations:
+        - {key: CriticalAddonsOnly, operator: Exists}
+        - {key: node-role.kubernetes.io/control-plane, operator: Exists}
+        - {key: node-role.kubernetes.io/master, operator: Exists}
+        - {key: node.cloudprovider.kubernetes.io/uninitialized, operator: Exists}
+        - {key: node.kubernetes.io/network-unavailable, operator: Exists}
+        - {key: node.kubernetes.io/not-ready, operator: Exists}
+        - {key: node.kubernetes.io/unreachable, operator: Exists, effect: NoExecute, tolerationSeconds: 30}
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: topology.kubernetes.io/zone
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              k8s-app: calico-typha
+      containers:
+        - name: calico-typha
+          image: "bulrush-typha:0.1.0"
+          imagePullPolicy: IfNotPresent
+          terminationMessagePolicy: FallbackToLogsOnError
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities:
+              drop: [ALL]
+          envFrom:
+            # Overrides KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT on clusters without kube-proxy.
+            - configMapRef:
+                name: kubernetes-services-endpoint
+                optional: true
+          env:
+            - name: DATASTORE_TYPE
+              value: kubernetes
+            - name: TYPHA_DATASTORETYPE
+              value: kubernetes
+            - name: TYPHA_INITIALISEDATASTORE
+              value: never
+            - name: TYPHA_LOGFILEPATH
+              value: none
+            - name: TYPHA_LOGSEVERITYSCREEN
+              value: INFO
+            - name: TYPHA_HEALTHENABLED
+              value: "true"
+            - name: TYPHA_HEALTHPORT
+              value: "9098"
+            - name: TYPHA_CONNECTIONREBALANCINGMODE
+              value: kubernetes
+            - name: TYPHA_K8SNAMESPACE
+              value: kube-system
+            - name: TYPHA_K8SSERVICENAME
+              value: calico-typha
+            - name: TYPHA_K8SPORTNAME
+              value: calico-typha
+            - name: TYPHA_AGENTNODESELECTOR
+              value: kubernetes.io/os == 'linux'
+            - name: TYPHA_SHUTDOWNTIMEOUTSECS
+              value: "280"
+            - name: TYPHA_CAFILE
+              value: /etc/bulrush/tls/ca.crt
+            - name: TYPHA_SERVERCERTFILE
+              value: /etc/bulrush/tls/tls.crt
+            - name: TYPHA_SERVERKEYFILE
+              value: /etc/bulrush/tls/tls.key
+            - name: TYPHA_CLIENTCN
+              value: typha-client
+            - name: TYPHA_CLIENTURISAN
+              valueFrom:
+                secretKeyRef:
+                  key: uri-san
+                  name: node-certs
+                  optional: true
+          ports:
+            - name: calico-typha
+              containerPort: 5473
+              protocol: TCP
+          livenessProbe:
+            httpGet:
+              host: localhost
+              path: /liveness
+              port: 9098
+            initialDelaySeconds: 30
+            periodSeconds: 30
+            timeoutSeconds: 10
+          readinessProbe:
+            httpGet:
+              host: localhost
+              path: /readiness
+              port: 9098
+            periodSeconds: 5
+            timeoutSeconds: 10
+          resources:
+            requests:
+              cpu: 250m
+              memory: 256Mi
+          volumeMounts:
+            - {name: tls, mountPath: /etc/bulrush/tls, readOnly: true}
+            - {name: tmp, mountPath: /tmp}
+      volumes:
+        - name: tls
+          projected:
+            defaultMode: 288 # 0440
+            sources:
+              - secret:
+                  name: typha-certs
+                  items:
+                    - {key: tls.crt, path: tls.crt}
+                    - {key: tls.key, path: tls.key}
+              - configMap:
+                  name: typha-ca
+                  items:
+                    - {key: caBundle, path: ca.crt}
+        - name: tmp
+          emptyDir: {}
+---
+# Source: bulrush/templates/agent/rbac.yaml
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  labels:
+    app.kubernetes.io/component: bulrush-agent
+    app.kubernetes.io/instance: bulrush
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/version: 0.1.0
+    k8s-app: bulrush-agent
+  name: bulrush-agent
+  namespace: kube-system
+---
+# Source: bulrush/templates/agent/rbac.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  labels:
+    app.kubernetes.io/component: bulrush-agent
+    app.kubernetes.io/instance: bulrush
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/version: 0.1.0
+    k8s-app: bulrush-agent
+  name: bulrush-agent
+  namespace: kube-system
+rules:
+  - apiGroups: [discovery.k8s.io]
+    resources: [endpointslices]
+    verbs: [get, list, watch]
+---
+# Source: bulrush/templates/agent/rbac.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  labels:
+    app.kubernetes.io/component: bulrush-agent
+    app.kubernetes.io/instance: bulrush
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/version: 0.1.0
+    k8s-app: bulrush-agent
+  name: bulrush-agent
+  namespace: kube-system
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: bulrush-agent
+subjects:
+  - kind: ServiceAccount
+    name: bulrush-agent
+    namespace: "kube-system"
+---
+# Source: bulrush/templates/agent/daemonset.yaml
+apiVersion: apps/v1
+kind: DaemonSet
+metadata:
+  name: bulrush-agent
+  namespace: "kube-system"
+  labels:
+    k8s-app: bulrush-agent
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/instance: "bulrush"
+    app.kubernetes.io/component: bulrush-agent
+    app.kubernetes.io/version: "0.1.0"
+spec:
+  revisionHistoryLimit: 2
+  selector:
+    matchLabels:
+      k8s-app: bulrush-agent
+  updateStrategy:
+    type: RollingUpdate
+    rollingUpdate:
+      maxUnavailable: 10%
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/component: bulrush-agent
+        app.kubernetes.io/instance: bulrush
+        app.kubernetes.io/name: bulrush
+        k8s-app: bulrush-agent
+    spec:
+      serviceAccountName: bulrush-agent
+      terminationGracePeriodSeconds: 15
+      hostNetwork: true
+      dnsPolicy: Default
+      enableServiceLinks: false
+      priorityClassName: "system-node-critical"
+      nodeSelector:
+        kubernetes.io/os: linux
+      tolerations:
+        - operator: Exists
+      securityContext:
+        # The host paths belong to root.
+        runAsUser: 0
+        seccompProfile:
+          type: RuntimeDefault
+      containers:
+        - name: bulrush-agent
+          image: "bulrush-agent:0.1.0"
+          imagePullPolicy: IfNotPresent
+          terminationMessagePolicy: FallbackToLogsOnError
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities:
+              drop: [ALL]
+              add: [NET_ADMIN]
+          envFrom:
+            # Overrides KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT on clusters without kube-proxy.
+            - configMapRef:
+                name: kubernetes-services-endpoint
+                optional: true
+          resources:
+            requests:
+              cpu: 100m
+              memory: 192Mi
+          env:
+            - name: DATASTORE_TYPE
+              value: kubernetes
+            - name: FELIX_DATASTORETYPE
+              value: kubernetes
+            - name: FELIX_FELIXHOSTNAME
+              valueFrom:
+                fieldRef:
+                  fieldPath: spec.nodeName
+            - name: FELIX_LOGFILEPATH
+              value: none
+            - name: FELIX_LOGSEVERITYSCREEN
+              value: INFO
+            - name: FELIX_DEFAULTENDPOINTTOHOSTACTION
+              value: ACCEPT
+            - name: FELIX_STATEDIR
+              value: /var/lib/bulrush
+            - name: FELIX_ENDPOINTSTATUSPATHPREFIX
+              value: /var/run/calico
+            - name: BULRUSH_PROC_SYS_DIR
+              value: /host/proc/sys
+            - name: FELIX_CNICONFDIR
+              value: /host/etc/cni/net.d
+            - name: FELIX_TYPHAK8SNAMESPACE
+              value: kube-system
+            - name: FELIX_TYPHAK8SSERVICENAME
+              value: calico-typha
+            - name: FELIX_TYPHACAFILE
+              value: /etc/bulrush/tls/ca.crt
+            - name: FELIX_TYPHACERTFILE
+              value: /etc/bulrush/tls/tls.crt
+            - name: FELIX_TYPHAKEYFILE
+              value: /etc/bulrush/tls/tls.key
+            - name: FELIX_TYPHACN
+              value: typha-server
+            - name: FELIX_TYPHAURISAN
+              valueFrom:
+                secretKeyRef:
+                  key: uri-san
+                  name: typha-certs
+                  optional: true
+            - name: FELIX_HEALTHENABLED
+              value: "true"
+            - name: FELIX_HEALTHPORT
+              value: "9099"
+          livenessProbe:
+            httpGet:
+              host: localhost
+              path: /liveness
+              port: 9099
+            initialDelaySeconds: 30
+            periodSeconds: 30
+            timeoutSeconds: 10
+          readinessProbe:
+            httpGet:
+              host: localhost
+              path: /readiness
+              port: 9099
+            periodSeconds: 5
+            timeoutSeconds: 10
+          volumeMounts:
+            - {name: tls, mountPath: /etc/bulrush/tls, readOnly: true}
+            - {name: state, mountPath: /var/lib/bulrush}
+            - {name: var-run-calico, mountPath: /var/run/calico}
+            - {name: var-lib-calico, mountPath: /var/lib/calico}
+            - {name: proc-sys-net, mountPath: /host/proc/sys/net}
+            - {name: cni-conf, mountPath: /host/etc/cni/net.d}
+            - {name: tmp, mountPath: /tmp}
+      volumes:
+        - name: tls
+          projected:
+            defaultMode: 288 # 0440
+            sources:
+              - secret:
+                  name: node-certs
+                  items:
+                    - {key: tls.crt, path: tls.crt}
+                    - {key: tls.key, path: tls.key}
+              - configMap:
+                  name: typha-ca
+                  items:
+                    - {key: caBundle, path: ca.crt}
+        - name: state
+          hostPath: {path: /var/lib/bulrush, type: DirectoryOrCreate}
+        - name: var-run-calico
+          hostPath: {path: /var/run/calico, type: DirectoryOrCreate}
+        - name: var-lib-calico
+          hostPath: {path: /var/lib/calico, type: DirectoryOrCreate}
+        - name: proc-sys-net
+          hostPath: {path: /proc/sys/net, type: Directory}
+        - name: cni-conf
+          hostPath: {path: "/etc/cni/net.d", type: DirectoryOrCreate}
+        - name: tmp
+          emptyDir: {}

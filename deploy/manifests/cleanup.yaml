@@ -1,0 +1,353 @@
+# Generated from deploy/helm/bulrush by "npm run generate:manifests". Do not edit.
+---
+# Source: bulrush/templates/hooks/cleanup.yaml
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  labels:
+    app.kubernetes.io/component: bulrush-cleanup
+    app.kubernetes.io/instance: bulrush
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/version: 0.1.0
+    k8s-app: bulrush-cleanup
+  name: bulrush-cleanup
+  namespace: kube-system
+---
+# Source: bulrush/templates/hooks/cleanup.yaml
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  labels:
+    app.kubernetes.io/component: bulrush-node-cleanup
+    app.kubernetes.io/instance: bulrush
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/version: 0.1.0
+    k8s-app: bulrush-node-cleanup
+  name: bulrush-node-cleanup
+  namespace: kube-system
+---
+# Source: bulrush/templates/hooks/cleanup.yaml
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: bulrush-cleanup
+  namespace: "kube-system"
+  labels:
+    k8s-app: bulrush-cleanup
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/instance: "bulrush"
+    app.kubernetes.io/component: bulrush-cleanup
+    app.kubernetes.io/version: "0.1.0"
+data:
+  daemonset.yaml: |
+    apiVersion: apps/v1
+    kind: DaemonSet
+    metadata:
+      name: bulrush-node-cleanup
+      namespace: "kube-system"
+    spec:
+      selector:
+        matchLabels:
+          k8s-app: bulrush-node-cleanup
+      template:
+        metadata:
+          labels:
+            k8s-app: bulrush-node-cleanup
+            app.kubernetes.io/name: bulrush
+            app.kubernetes.io/instance: "bulrush"
+            app.kubernetes.io/component: bulrush-node-cleanup
+        spec:
+          serviceAccountName: bulrush-node-cleanup
+          terminationGracePeriodSeconds: 1
+          hostNetwork: true
+          dnsPolicy: Default
+          enableServiceLinks: false
+          priorityClassName: "system-node-critical"
+          nodeSelector:
+            kubernetes.io/os: linux
+          tolerations:
+            - operator: Exists
+          securityContext:
+            # The host paths belong to root.
+            runAsUser: 0
+            seccompProfile:
+              type: RuntimeDefault
+          affinity:
+            # The scheduler holds this pod back until the node's agent has exited. It never runs next to
+            # Calico, whose tables and devices have the same names as ours.
+            podAntiAffinity:
+              requiredDuringSchedulingIgnoredDuringExecution:
+                - topologyKey: kubernetes.io/hostname
+                  namespaceSelector: {}
+                  labelSelector:
+                    matchExpressions:
+                      - {key: k8s-app, operator: In, values: [bulrush-agent, calico-node, canal]}
+          initContainers:
+            - name: cleanup
+              command: [bulrush-agent, cleanup]
+              image: "bulrush-agent:0.1.0"
+              imagePullPolicy: IfNotPresent
+              terminationMessagePolicy: FallbackToLogsOnError
+              securityContext:
+                allowPrivilegeEscalation: false
+                readOnlyRootFilesystem: true
+                capabilities:
+                  drop: [ALL]
+                  add: [NET_ADMIN]
+              envFrom:
+                # Overrides KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT on clusters without kube-proxy.
+                - configMapRef:
+                    name: kubernetes-services-endpoint
+                    optional: true
+              resources:
+                requests:
+                  cpu: 100m
+                  memory: 192Mi
+              env:
+                - name: DATASTORE_TYPE
+                  value: kubernetes
+                - name: FELIX_DATASTORETYPE
+                  value: kubernetes
+                - name: FELIX_FELIXHOSTNAME
+                  valueFrom:
+                    fieldRef:
+                      fieldPath: spec.nodeName
+                - name: FELIX_LOGFILEPATH
+                  value: none
+                - name: FELIX_LOGSEVERITYSCREEN
+                  value: INFO
+                - name: FELIX_DEFAULTENDPOINTTOHOSTACTION
+                  value: ACCEPT
+                - name: FELIX_STATEDIR
+                  value: /var/lib/bulrush
+                - name: FELIX_ENDPOINTSTATUSPATHPREFIX
+                  value: /var/run/calico
+                - name: BULRUSH_PROC_SYS_DIR
+                  value: /host/proc/sys
+                - name: FELIX_CNICONFDIR
+                  value: /host/etc/cni/net.d
+              volumeMounts:
+                - {name: state, mountPath: /var/lib/bulrush}
+                - {name: var-run-calico, mountPath: /var/run/calico}
+                - {name: var-lib-calico, mountPath: /var/lib/calico}
+                - {name: proc-sys-net, mountPath: /host/proc/sys/net}
+                - {name: cni-conf, mountPath: /host/etc/cni/net.d}
+                - {name: tmp, mountPath: /tmp}
+          # The pod becomes ready once the node is clean.
+          containers:
+            - name: done
+              command: [sleep, infinity]
+              image: "bulrush-agent:0.1.0"
+              imagePullPolicy: IfNotPresent
+              terminationMessagePolicy: FallbackToLogsOnError
+              securityContext:
+                allowPrivilegeEscalation: false
+                readOnlyRootFilesystem: true
+                capabilities:
+                  drop: [ALL]
+                  add: [NET_ADMIN]
+              envFrom:
+                # Overrides KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT on clusters without kube-proxy.
+                - configMapRef:
+                    name: kubernetes-services-endpoint
+                    optional: true
+              resources:
+                requests:
+                  cpu: 100m
+                  memory: 192Mi
+          volumes:
+            - name: state
+              hostPath: {path: /var/lib/bulrush, type: DirectoryOrCreate}
+            - name: var-run-calico
+              hostPath: {path: /var/run/calico, type: DirectoryOrCreate}
+            - name: var-lib-calico
+              hostPath: {path: /var/lib/calico, type: DirectoryOrCreate}
+            - name: proc-sys-net
+              hostPath: {path: /proc/sys/net, type: Directory}
+            - name: cni-conf
+              hostPath: {path: "/etc/cni/net.d", type: DirectoryOrCreate}
+            - name: tmp
+              emptyDir: {}
+---
+# Source: bulrush/templates/hooks/cleanup.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  labels:
+    app.kubernetes.io/component: bulrush-cleanup
+    app.kubernetes.io/instance: bulrush
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/version: 0.1.0
+    k8s-app: bulrush-cleanup
+  name: bulrush-cleanup
+rules:
+  - apiGroups: [""]
+    resources: [nodes]
+    verbs: [get]
+---
+# Source: bulrush/templates/hooks/cleanup.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  labels:
+    app.kubernetes.io/component: bulrush-cleanup
+    app.kubernetes.io/instance: bulrush
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/version: 0.1.0
+    k8s-app: bulrush-cleanup
+  name: bulrush-cleanup
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: bulrush-cleanup
+subjects:
+  - kind: ServiceAccount
+    name: bulrush-cleanup
+    namespace: "kube-system"
+---
+# Source: bulrush/templates/hooks/cleanup.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  labels:
+    app.kubernetes.io/component: bulrush-cleanup
+    app.kubernetes.io/instance: bulrush
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/version: 0.1.0
+    k8s-app: bulrush-cleanup
+  name: bulrush-cleanup
+  namespace: kube-system
+rules:
+  - apiGroups: [apps]
+    resources: [daemonsets]
+    verbs: [create]
+  - apiGroups: [apps]
+    resources: [daemonsets]
+    resourceNames: [bulrush-node-cleanup]
+    verbs: [get, delete]
+  - apiGroups: [batch]
+    resources: [jobs]
+    resourceNames: [bulrush-cleanup]
+    verbs: [get]
+  - apiGroups: [""]
+    resources: [pods]
+    verbs: [list]
+  # Helm does not delete the remains of other hooks.
+  - apiGroups: ["", batch]
+    resources: [pods, jobs]
+    resourceNames: [bulrush-test, bulrush-initialize]
+    verbs: [delete]
+---
+# Source: bulrush/templates/hooks/cleanup.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  labels:
+    app.kubernetes.io/component: bulrush-cleanup
+    app.kubernetes.io/instance: bulrush
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/version: 0.1.0
+    k8s-app: bulrush-cleanup
+  name: bulrush-cleanup
+  namespace: kube-system
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: bulrush-cleanup
+subjects:
+  - kind: ServiceAccount
+    name: bulrush-cleanup
+    namespace: "kube-system"
+---
+# Source: bulrush/templates/hooks/cleanup.yaml
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: bulrush-cleanup
+  namespace: "kube-system"
+  labels:
+    k8s-app: bulrush-cleanup
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/instance: "bulrush"
+    app.kubernetes.io/component: bulrush-cleanup
+    app.kubernetes.io/version: "0.1.0"
+spec:
+  backoffLimit: 0
+  # Ends the Job even if its pod never starts, as after an install with a wrong image.
+  activeDeadlineSeconds: 240
+  ttlSecondsAfterFinished: 3600
+  template:
+    metadata:
+      labels:
+        k8s-app: bulrush-cleanup
+        app.kubernetes.io/name: bulrush
+        app.kubernetes.io/instance: "bulrush"
+        app.kubernetes.io/component: bulrush-cleanup
+    spec:
+      serviceAccountName: bulrush-cleanup
+      restartPolicy: Never
+      terminationGracePeriodSeconds: 1
+      hostNetwork: true
+      dnsPolicy: Default
+      enableServiceLinks: false
+      priorityClassName: "system-cluster-critical"
+      nodeSelector:
+        kubernetes.io/os: linux
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 10001
+        runAsGroup: 10001
+        fsGroup: 10001
+        seccompProfile:
+          type: RuntimeDefault
+      tolerations:
+        - key: CriticalAddonsOnly
+          operator: Exists
+        - key: node-role.kubernetes.io/control-plane
+          operator: Exists
+        - key: node-role.kubernetes.io/master
+          operator: Exists
+        - key: node.cloudprovider.kubernetes.io/uninitialized
+          operator: Exists
+        - key: node.kubernetes.io/network-unavailable
+          operator: Exists
+        - key: node.kubernetes.io/not-ready
+          operator: Exists
+        - effect: NoExecute
+          key: node.kubernetes.io/unreachable
+          operator: Exists
+          tolerationSeconds: 30
+        - key: node.kubernetes.io/unschedulable
+          operator: Exists
+      containers:
+        - name: bulrushctl
+          image: "bulrush-typha:0.1.0"
+          command: [bulrushctl]
+          args: ["cleanup-nodes","-f","/etc/bulrush/daemonset.yaml","--owner-job","bulrush-cleanup","--timeout","180"]
+          imagePullPolicy: IfNotPresent
+          terminationMessagePolicy: FallbackToLogsOnError
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities:
+              drop: [ALL]
+          envFrom:
+            # Overrides KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT on clusters without kube-proxy.
+            - configMapRef:
+                name: kubernetes-services-endpoint
+                optional: true
+          env:
+            - name: DATASTORE_TYPE
+              value: kubernetes
+          resources:
+            requests:
+              cpu: 50m
+              memory: 128Mi
+          volumeMounts:
+            - name: config
+              mountPath: /etc/bulrush
+              readOnly: true
+      volumes:
+        - name: config
+          configMap:
+            name: bulrush-cleanup

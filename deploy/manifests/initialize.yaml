@@ -1,0 +1,148 @@
+# Generated from deploy/helm/bulrush by "npm run generate:manifests". Do not edit.
+---
+# Source: bulrush/templates/hooks/initialize.yaml
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  labels:
+    app.kubernetes.io/component: bulrush-initialize
+    app.kubernetes.io/instance: bulrush
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/version: 0.1.0
+    k8s-app: bulrush-initialize
+  name: bulrush-initialize
+  namespace: kube-system
+---
+# Source: bulrush/templates/hooks/initialize.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  labels:
+    app.kubernetes.io/component: bulrush-initialize
+    app.kubernetes.io/instance: bulrush
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/version: 0.1.0
+    k8s-app: bulrush-initialize
+  name: bulrush-initialize
+rules:
+  - apiGroups: [crd.projectcalico.org, projectcalico.org]
+    resources: [clusterinformations]
+    verbs: [get, create, update]
+  - apiGroups: [crd.projectcalico.org, projectcalico.org]
+    resources: [tiers]
+    verbs: [get, create]
+  # Detects data from Calico v2.
+  - apiGroups: [crd.projectcalico.org]
+    resources: [globalconfigs]
+    verbs: [get, list]
+  - apiGroups: [apiextensions.k8s.io]
+    resources: [customresourcedefinitions]
+    verbs: [get, create, patch]
+  # Detects which API group holds the policies.
+  - apiGroups: [crd.projectcalico.org, projectcalico.org]
+    resources: [networkpolicies, globalnetworkpolicies]
+    verbs: [list]
+---
+# Source: bulrush/templates/hooks/initialize.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  labels:
+    app.kubernetes.io/component: bulrush-initialize
+    app.kubernetes.io/instance: bulrush
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/version: 0.1.0
+    k8s-app: bulrush-initialize
+  name: bulrush-initialize
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: bulrush-initialize
+subjects:
+  - kind: ServiceAccount
+    name: bulrush-initialize
+    namespace: "kube-system"
+---
+# Source: bulrush/templates/hooks/initialize.yaml
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: bulrush-initialize
+  namespace: "kube-system"
+  labels:
+    k8s-app: bulrush-initialize
+    app.kubernetes.io/name: bulrush
+    app.kubernetes.io/instance: "bulrush"
+    app.kubernetes.io/component: bulrush-initialize
+    app.kubernetes.io/version: "0.1.0"
+spec:
+  backoffLimit: 3
+  activeDeadlineSeconds: 900
+  ttlSecondsAfterFinished: 3600
+  template:
+    metadata:
+      labels:
+        k8s-app: bulrush-initialize
+        app.kubernetes.io/name: bulrush
+        app.kubernetes.io/instance: "bulrush"
+        app.kubernetes.io/component: bulrush-initialize
+    spec:
+      serviceAccountName: bulrush-initialize
+      restartPolicy: Never
+      terminationGracePeriodSeconds: 1
+      hostNetwork: true
+      dnsPolicy: Default
+      enableServiceLinks: false
+      priorityClassName: "system-cluster-critical"
+      nodeSelector:
+        kubernetes.io/os: linux
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 10001
+        runAsGroup: 10001
+        fsGroup: 10001
+        seccompProfile:
+          type: RuntimeDefault
+      tolerations:
+        - key: CriticalAddonsOnly
+          operator: Exists
+        - key: node-role.kubernetes.io/control-plane
+          operator: Exists
+        - key: node-role.kubernetes.io/master
+          operator: Exists
+        - key: node.cloudprovider.kubernetes.io/uninitialized
+          operator: Exists
+        - key: node.kubernetes.io/network-unavailable
+          operator: Exists
+        - key: node.kubernetes.io/not-ready
+          operator: Exists
+        - effect: NoExecute
+          key: node.kubernetes.io/unreachable
+          operator: Exists
+          tolerationSeconds: 30
+        - key: node.kubernetes.io/unschedulable
+          operator: Exists
+      containers:
+        - name: bulrushctl
+          image: "bulrush-typha:0.1.0"
+          command: [bulrushctl]
+          args: ["initialise","--install-crds"]
+          imagePullPolicy: IfNotPresent
+          terminationMessagePolicy: FallbackToLogsOnError
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities:
+              drop: [ALL]
+          envFrom:
+            # Overrides KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT on clusters without kube-proxy.
+            - configMapRef:
+                name: kubernetes-services-endpoint
+                optional: true
+          env:
+            - name: DATASTORE_TYPE
+              value: kubernetes
+          resources:
+            requests:
+              cpu: 50m
+              memory: 128Mi

@@ -1,0 +1,59 @@
+# Unit tests for "promtool test rules". render.test.ts runs them.
+rule_files: [../../../deploy/helm/bulrush/files/alerts.yaml]
+evaluation_interval: 1m
+tests:
+  - name: a healthy install fires nothing, whatever the scrape jobs are called
+    interval: 1m
+    input_series:
+      - {series: 'bulrush_typha_kind_in_sync{job="pods", instance="typha", kind="LiveMigration"}', values: 1+0x90}
+      - {series: 'bulrush_typha_certificate_expiry_timestamp_seconds{job="pods", instance="typha"}', values: 31536000+0x90}
+      - {series: 'felix_resync_state{job="pods", instance="a"}', values: 1 2 3+0x88}
+      - {series: 'bulrush_source_connected{job="pods", instance="a"}', values: 0 1+0x89}
+      # A problem that clears within a minute, as after a reboot.
+      - {series: 'bulrush_agent_protection_problems{job="pods", instance="a", kind="UnprotectedPod"}', values: 0 3 3 0+0x87}
+      - {series: 'process_resident_memory_bytes{job="pods", instance="database"}', values: 8000000000+0x90}
+    promql_expr_test:
+      - expr: count_over_time(ALERTS{alertstate="firing"}[90m])
+        eval_time: 90m
+        exp_samples: []
+
+  - name: each lasting protection problem fires exactly one alert, which resolves with it
+    interval: 1m
+    input_series:
+      - {series: bulrush_typha_kind_in_sync, values: 1+0x10}
+      - {series: 'bulrush_agent_protection_problems{instance="a", kind="UnprotectedPod"}', values: 2+0x4 0}
+      - {series: 'bulrush_agent_protection_problems{instance="b", kind="TunnelUnavailable"}', values: 1+0x4 0}
+      - {series: 'bulrush_agent_protection_problems{instance="c", kind="ForwardingBlocked"}', values: 1+0x4 0}
+      - {series: 'bulrush_agent_protection_problems{instance="d", kind="UnsupportedProxyMode"}', values: 1+0x4 0}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 3m
+        exp_samples:
+          - {labels: '{alertname="PodsUnprotected", instance="a"}', value: 1}
+          - {labels: '{alertname="TunnelUnavailable", instance="b"}', value: 1}
+          - {labels: '{alertname="PodForwardingBlocked", instance="c"}', value: 1}
+          - {labels: '{alertname="AgentProtectionProblem", instance="d"}', value: 1}
+      - {expr: ALERTS, eval_time: 6m, exp_samples: []}
+    alert_rule_test:
+      - alertname: PodsUnprotected
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {instance: a, kind: UnprotectedPod, severity: critical}
+            exp_annotations:
+              summary: Network policy is not enforced for 2 pod(s) on a.
+              description: >-
+                The agent's log names the pods. Attach them with a veth-based CNI plugin and recreate them.
+                See docs/troubleshooting.md#unprotectedpod.
+
+  - name: a missing Typha and an oversized agent fire
+    interval: 1m
+    input_series:
+      - {series: bulrush_typha_kind_in_sync, values: 1 1 stale}
+      - {series: 'felix_resync_state{job="pods", instance="a"}', values: 3+0x40}
+      - {series: 'process_resident_memory_bytes{job="pods", instance="a"}', values: 2000000000+0x40}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 35m
+        exp_samples:
+          - {labels: '{alertname="TyphaDown"}', value: 1}
+          - {labels: '{alertname="AgentMemoryGrows"}', value: 1}

@@ -1,0 +1,23 @@
+import { join } from "node:path";
+import { DEPLOY, template } from "./chart.ts";
+
+const HEADER = '# Generated from deploy/helm/bulrush by "npm run generate:manifests". Do not edit.\n';
+const HELM_METADATA = /^(?: +annotations:\n)?(?: +(?:helm\.sh\/.*|app\.kubernetes\.io\/managed-by: Helm)\n)+/gm;
+
+/** The templates in each file. The hooks become separate steps. */
+const FILES = {
+  "initialize.yaml": ["hooks/initialize.yaml"],
+  "bulrush.yaml": ["typha/*", "agent/*"],
+  "cleanup.yaml": ["hooks/cleanup.yaml"],
+};
+
+/** The contents of `deploy/manifests`, by absolute path. They contain no certificates. */
+export async function plainManifests(): Promise<ReadonlyMap<string, string>> {
+  const files = new Map<string, string>();
+  for (const [name, templates] of Object.entries(FILES)) {
+    const selection = templates.map((path) => `--show-only=templates/${path}`);
+    const text = await template(["--set=certs.from=existing", ...selection]);
+    files.set(join(DEPLOY, "manifests", name), `${HEADER}${text.replaceAll(HELM_METADATA, "").trim()}\n`);
+  }
+  return files;
+}
