@@ -165,6 +165,13 @@ test("lets extraEnv replace one of the chart's settings", async () => {
   );
 });
 
+test("passes extraEnv to cleanup, except for the connection to Typha", async () => {
+  const extraEnv = ["FELIX_DEVICEROUTEPROTOCOL", "FELIX_TYPHAURISAN"].map((name) => ({ name, value: "90" }));
+  const objects = await render([`--set-json=agent.extraEnv=${JSON.stringify(extraEnv)}`]);
+  const env = envOf(containerOf(objects, "bulrush-node-cleanup"));
+  assert.deepEqual([env["FELIX_DEVICEROUTEPROTOCOL"], env["FELIX_TYPHAURISAN"]], ["90", undefined]);
+});
+
 test("tells Typha which nodes the agent's selector and affinity match", async () => {
   const nodeSelectorTerms = [
     {

@@ -80,7 +80,12 @@ data:
               command: [bulrush-agent, cleanup]
               {{- include "bulrush.agent.container" . | nindent 14 }}
               env:
-                {{- include "bulrush.mergeEnv" (list (include "bulrush.agent.nodeEnv" .) .Values.agent.extraEnv) | nindent 16 }}
+                {{- /* The certificates are gone by now, and an incomplete set of Typha's TLS settings is an error. */}}
+                {{- $extraEnv := list }}
+                {{- range .Values.agent.extraEnv }}
+                  {{- if not (upper .name | hasPrefix "FELIX_TYPHA") }}{{ $extraEnv = append $extraEnv . }}{{ end }}
+                {{- end }}
+                {{- include "bulrush.mergeEnv" (list (include "bulrush.agent.nodeEnv" .) $extraEnv) | nindent 16 }}
               volumeMounts:
                 {{- include "bulrush.agent.volumeMounts" . | nindent 16 }}
           # The pod becomes ready once the node is clean.
