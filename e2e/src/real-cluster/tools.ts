@@ -51,7 +51,9 @@ export async function kubectlBinary(): Promise<string> {
 
 /** Paths of `prometheus` and `promtool`. Does not need root. */
 export async function prometheusBinaries(): Promise<{ prometheus: string; promtool: string }> {
-  const bin = await condaPackage("prometheus", "2.34.0");
+  // conda-forge has no promtool. Debian 13 moved it into a package of its own.
+  const packages = ["?or(?exact-name(prometheus),?exact-name(promtool))"];
+  const bin = join(await unpackedDebianPackages("prometheus", packages), "usr/bin");
   return { prometheus: join(bin, "prometheus"), promtool: join(bin, "promtool") };
 }
 
@@ -81,9 +83,13 @@ async function installSystemPrograms(): Promise<void> {
  */
 export function runtimePackages(): Promise<string> {
   const packages = ["containerd", "runc", "containernetworking-plugins", "busybox-static"];
-  return cached("runtime", packages, async (cwd) => {
+  return unpackedDebianPackages("runtime", packages);
+}
+
+function unpackedDebianPackages(name: string, packages: readonly string[]): Promise<string> {
+  return cached(name, packages, async (cwd) => {
     await withLock("apt", async () => {
-      await install`apt-get update -qq`;
+      if (process.getuid?.() === 0) await install`apt-get update -qq`;
       await install({ cwd })`apt-get download ${packages}`;
     });
     for (const archive of readdirSync(cwd)) {
