@@ -29,7 +29,7 @@ const DIRECT_DIR = "/run/bulrush-direct";
 export const coldStart: Scenario = {
   name: "cold-start",
   summary:
-    "a host rebooted while Typha, or the API server that it reads itself, is down: enforced from the saved state before the first packet; then differences",
+    "a host rebooted while Typha, or the API server that it reads itself, is down: enforced from the saved state before the agent enables forwarding; then differences",
   async run({ quick, progress }) {
     const rounds = quick ? 1 : 5;
     const typha = await throughTypha(rounds, progress);
