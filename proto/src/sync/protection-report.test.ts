@@ -13,6 +13,6 @@ test("a server accepts the report of any number of problems of any length", () =
 });
 
 test("many problems of one kind do not hide another kind", () => {
-  const problems = [..."aaaaaaaab"].map((kind) => ({ kind, subject: "", message: "", remedy: "" }));
+  const problems = "aaaaaaaab".split("").map((kind) => ({ kind, subject: "", message: "", remedy: "" }));
   assert.ok(protectionReport({ workloads: 8, problems }).problems.some(({ kind }) => kind === "b"));
 });

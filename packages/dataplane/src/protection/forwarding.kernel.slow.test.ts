@@ -153,6 +153,36 @@ kernelTests(import.meta.filename, () => {
       await verify(family === "ip6" ? 6 : 4, outcome);
     });
 
+  for (const [name, net, device, attach] of [
+    ["routed", "10.65.2", "veth+", "ip addr add 10.65.2.1/32 dev vethrouted; ip route add 10.65.2.2 dev vethrouted"],
+    [
+      "bridged",
+      "10.65.3",
+      "cni0",
+      "ip link add cni0 up type bridge; ip link set vethbridged master cni0; ip addr add 10.65.3.1/24 dev cni0",
+    ],
+  ] as const)
+    test(`the remedy for a ${name} pod of another CNI accepts ${device}`, options, async (t) => {
+      sh(`ip netns add ${name}; ip link add veth${name} up type veth peer name eth0 netns ${name}
+        ip -n ${name} link set eth0 up; ip -n ${name} addr add ${net}.2/24 dev eth0
+        ip -n ${name} route add default via ${net}.1; ${attach}; iptables-nft -P FORWARD DROP`);
+      const dataplane = startKernelDataplane();
+      t.after(() => dataplane.stop());
+      const problems = () => dataplane.status()?.protection.problems ?? [];
+      await dataplane.send(
+        profile("open", [rule("allow")], [rule("allow")]),
+        workload(name, { profile_ids: ["open"], ipv4_nets: [`${net}.2/32`] }),
+        IN_SYNC,
+      );
+      await until("only the firewall is reported", () => problems()[0]?.kind === "ForwardingBlocked");
+      assert.equal(await lab.connect(name, ADDRESSES[4].ext, 80), "silence");
+      const remedy = problems()[0]?.remedy.split("`")[1] ?? "";
+      assert.ok(remedy.includes(` -i ${device} `), remedy);
+      sh(remedy);
+      await until("the problem clears", () => problems().length === 0);
+      assert.equal(await lab.connect(name, ADDRESSES[4].ext, 80), "connected");
+    });
+
   test("ignores a family that no pod uses, and a host without pods", options, async () => {
     sh("ip6tables-nft -P FORWARD DROP; ip6tables-legacy -P FORWARD DROP");
     assert.deepEqual(await problemsWith(pods(4)), []);
