@@ -31,10 +31,12 @@ RUN node_modules/.bin/tsc -b --noCheck packages/typha packages/agent packages/ct
     && node --conditions=bulrush-source packages/console/build/main.ts /out/console \
     && find packages/*/dist proto/dist -name '*.js' -exec cp --parents -t /out {} +
 
-# Both images share these layers, so a node that runs both downloads them once.
+# Both images share these layers, so a node that runs both downloads them once. The workspace's own copy of
+# Node.js and the package managers are not needed at run time.
 FROM workspace AS runtime
 RUN HOME=/tmp/home npx --yes pnpm@12.21.0 install --frozen-lockfile --prod \
       --filter @bulrush/typha... --filter @bulrush/agent... --filter @bulrush/ctl... \
+    && rm -rf node_modules/.pnpm/node-linux-* node_modules/node-linux-* node_modules/.bin \
     && find node_modules -type f \( -name '*.d.ts' -o -name '*.map' \) -delete \
     && rm -rf /tmp/* /usr/local/lib/node_modules /usr/local/bin/npm /usr/local/bin/npx /usr/local/bin/corepack /opt/yarn* \
     && for program in typha/dist/bin/bulrush-typha agent/dist/bin/bulrush-agent ctl/dist/bin/bulrushctl; do \

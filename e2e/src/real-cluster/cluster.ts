@@ -34,7 +34,7 @@ export class Cluster {
   readonly controlPlane: Sandbox;
   readonly nodes: ClusterNode[] = [];
   readonly #cgroup = Cgroup.parent().child(`bulrush-${basename(this.directory)}`);
-  readonly #janitor = spawn("bash", ["-c", JANITOR, this.directory, ...this.#cgroup.directories], {
+  readonly #janitor = spawn("bash", ["--norc", "-c", JANITOR, this.directory, ...this.#cgroup.directories], {
     detached: true,
     stdio: ["pipe", "ignore", "ignore"],
   });

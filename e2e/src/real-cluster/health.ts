@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { progress, REPOSITORY } from "./cache.ts";
 import type { Cluster } from "./cluster.ts";
 import { eventually } from "./eventually.ts";
-import { BULRUSH_PODS } from "./install.ts";
+import { BULRUSH_PODS, type Network } from "./install.ts";
 
 /** Fails if a current Typha or agent pod has restarted or has logged anything but an info line. */
 export async function expectQuietLogs(cluster: Cluster): Promise<void> {
@@ -13,6 +13,16 @@ export async function expectQuietLogs(cluster: Cluster): Promise<void> {
   assert(warnings.length === 0, `A healthy install logged:\n${warnings.join("\n")}`);
   const restarts = await cluster.kubectl("get", "pods", ...BULRUSH_PODS, "--output=jsonpath={..restartCount}");
   assert.match(restarts, /^0( 0)*$/, `Bulrush containers restarted: ${restarts}`);
+}
+
+/** In a default install Typha has no capability, and the agent has NET_ADMIN, plus DAC_OVERRIDE to install CNI plugins. */
+export async function expectMinimalCapabilities(cluster: Cluster, network: Network): Promise<void> {
+  // Bit numbers from linux/capability.h.
+  const agent = (1 << 12) | (network === "bulrush" ? 1 << 1 : 0);
+  for (const [workload, mask] of Object.entries({ "deployment/calico-typha": 0, "daemonset/bulrush-agent": agent })) {
+    const status = await cluster.kubectl("exec", "--namespace=kube-system", workload, "--", "cat", "/proc/1/status");
+    for (const set of ["CapEff", "CapBnd"]) assert.match(status, new RegExp(`^${set}:\\s0*${mask.toString(16)}$`, "m"));
+  }
 }
 
 /** Starts Prometheus with the chart's alert rules. It discovers its targets from the chart's annotated Services. */

@@ -133,15 +133,25 @@ async function buildTarget(builder: string, context: string, target: string): Pr
   );
 }
 
-/** Imports the OCI layout `cwd/oci` into `cwd/containerd`, using a temporary containerd. */
-async function unpack(cwd: string): Promise<void> {
+/** Exports the images, each with its list of names, and imports them into `cwd/containerd` with a temporary containerd. */
+async function unpack(builder: string, cwd: string, images: Record<string, string[]>): Promise<void> {
   progress("Unpacking the images");
+  const imports: string[] = [];
+  for (const [image, [name, ...aliases]] of Object.entries(images)) {
+    // Unlike the OCI formats, a Docker archive is written without compression, which is several times faster.
+    await buildah(builder, "push", `localhost/${image}`, `docker-archive:${cwd}/${image}.tar:${name}`);
+    imports.push(
+      `images import ${image}.tar; rm ${image}.tar`,
+      ...aliases.map((alias) => `images tag ${name} ${alias}`),
+    );
+  }
   const config = 'version = 2\ndisabled_plugins = ["io.containerd.grpc.v1.cri", "io.containerd.internal.v1.opt"]\n';
   writeFileSync(join(cwd, "containerd.toml"), config);
   const script = `
     mount -t tmpfs tmpfs /run
     containerd --config containerd.toml --root "$PWD/containerd" --log-level error &
-    tar -cC oci . | ctr --connect-timeout 2m --namespace k8s.io images import -
+    images() { ctr --connect-timeout 2m --namespace k8s.io images "$@"; }
+    ${imports.join("\n")}
     kill $! && wait`;
   const env = { PATH: `${await runtimePackages()}/usr/bin:${process.env["PATH"]}` };
   await run({ cwd, env })`${CONTAINED} sh -ec ${script}`;
@@ -160,20 +170,18 @@ export async function buildImageStore(): Promise<string> {
   const files = readBuildContext();
   const store = await cached("images", [builder, REGISTRY, BUSYBOX_IMAGE, ...tags, ...[...files].flat()], (directory) =>
     withLock("buildah", async () => {
-      const [context, layout] = [join(directory, "context"), join(directory, "oci")];
+      const context = join(directory, "context");
       for (const [path, contents] of files) {
         mkdirSync(dirname(join(context, path)), { recursive: true });
         writeFileSync(join(context, path), contents);
       }
-      const push = (image: string, name: string): Promise<string> =>
-        buildah(builder, "push", "--disable-compression", `localhost/${image}`, `oci:${layout}:${name}`);
-      await push("busybox", BUSYBOX_IMAGE);
+      const images: Record<string, string[]> = { busybox: [BUSYBOX_IMAGE] };
       for (const target of ["typha", "agent"]) {
         await buildTarget(builder, context, target);
-        for (const tag of tags) await push(target, `${REGISTRY}/bulrush-${target}:${tag}`);
+        images[target] = tags.map((tag) => `${REGISTRY}/bulrush-${target}:${tag}`);
       }
-      await unpack(directory);
-      for (const temporary of [context, layout]) rmSync(temporary, { recursive: true });
+      await unpack(builder, directory, images);
+      rmSync(context, { recursive: true });
       pruneImageStores();
     }),
   );

@@ -1,4 +1,3 @@
-import { randomUUID } from "node:crypto";
 import { mkdirSync } from "node:fs";
 import { basename, join } from "node:path";
 import { execa } from "execa";
@@ -85,7 +84,7 @@ export class ClusterNode {
     sandbox.write("kubelet.yaml", { ...KUBELET_CONFIG, authentication: { x509: { clientCAFile } } });
   }
 
-  /** Boots with an empty network namespace, an empty /run and a new boot ID. `routes` runs before any service starts. */
+  /** Boots with an empty network namespace and an empty /run. `routes` runs before any service starts. */
   async boot(parent: Cgroup, routes: string): Promise<void> {
     // The kubelet would stall on the previous boot's cgroups, so each boot has its own.
     const cgroup = parent.child(`${this.name}-boot-${++this.#boots}`);
@@ -131,7 +130,7 @@ export class ClusterNode {
   }
 
   async #mountFileSystems(cgroup: Cgroup): Promise<void> {
-    const sysctls = Object.entries({ ...KUBELET_SYSCTLS, "kernel/random/boot_id": randomUUID() });
+    const sysctls = Object.entries(KUBELET_SYSCTLS);
     await this.sandbox.shell(`
       mount -t tmpfs tmpfs /run
       umount --lazy /sys

@@ -48,7 +48,7 @@ export class Sandbox {
 
   /** Creates `cgroup` and fresh namespaces. Inside them, `cgroup` appears as the root. */
   async start(cgroup: Cgroup): Promise<void> {
-    const script = `${joinScript(cgroup.create())}\nexec unshare ${NAMESPACES} --kill-child bash -ec ${quote(INIT)}`;
+    const script = `${joinScript(cgroup.create())}\nexec unshare ${NAMESPACES} --kill-child bash --norc -ec ${quote(INIT)}`;
     const child = spawn("sh", ["-ec", script], { detached: true });
     const [exited, errors] = [once(child, "exit"), text(child.stderr)];
     const output = await Promise.race([once(child.stdout, "data"), exited.then(() => undefined)]);
@@ -80,9 +80,9 @@ export class Sandbox {
       .stdout;
   }
 
-  /** Runs a Bash script that stops at the first error. */
+  /** Runs a Bash script that stops at the first error. Bash would read .bashrc because Node's pipes are sockets. */
   shell(script: string): Promise<string> {
-    return this.run(["bash", "-euo", "pipefail", "-c", script]);
+    return this.run(["bash", "--norc", "-euo", "pipefail", "-c", script]);
   }
 
   /** Starts a program that runs until the sandbox stops. Writes `PROGRAM.log` and `PROGRAM.pid` (the inner PID). */

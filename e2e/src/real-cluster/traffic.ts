@@ -76,7 +76,7 @@ export async function listPaths(cluster: Cluster): Promise<Path[]> {
   const clusterIp: Destination = ["ClusterIP", CLUSTER_IPS, 80];
   const nodePort: Destination = ["NodePort", cluster.node("node-1").addresses, NODE_PORT];
   const hostPort: Destination = ["hostPort", cluster.node("node-1").addresses, HOST_PORT];
-  const local = [
+  return [
     ...between(pod("friend-1"), [podIp, clusterIp, nodePort, hostPort], ADMITTED),
     ...between(pod("stranger-1"), [podIp, clusterIp, nodePort, hostPort], NOT_ADMITTED),
     ...between(outsideFriend, [nodePort, hostPort], ADMITTED),
@@ -86,10 +86,6 @@ export async function listPaths(cluster: Cluster): Promise<Path[]> {
     ...between(server, [clusterIp], { none: "open", allow: "open" }),
     ...between(server, [[outsideFriend.name, OUTSIDE_FRIEND, SERVER_PORT]], ADMITTED),
     ...between(server, [[outsideStranger.name, CONTROL_PLANE, SERVER_PORT]], NOT_ADMITTED),
-  ];
-  if (cluster.nodes.length === 1) return local;
-  return [
-    ...local,
     ...between(pod("friend-2"), [podIp, clusterIp], ADMITTED),
     ...between(pod("stranger-2"), [podIp, clusterIp, nodePort, hostPort], NOT_ADMITTED),
     ...between(node("node-2"), [podIp, clusterIp], NOT_ADMITTED),

@@ -1,7 +1,7 @@
 import { progress } from "../real-cluster/cache.ts";
 import type { Cluster } from "../real-cluster/cluster.ts";
 import { followGuide } from "../real-cluster/guide.ts";
-import { expectNoAlerts, expectQuietLogs, startPrometheus } from "../real-cluster/health.ts";
+import { expectMinimalCapabilities, expectNoAlerts, expectQuietLogs, startPrometheus } from "../real-cluster/health.ts";
 import { addNodes, install, NETWORKS, type Network, skipWithoutRoot, waitForRollout } from "../real-cluster/install.ts";
 import {
   drainTyphaNode,
@@ -40,6 +40,7 @@ async function shortInstall(cluster: Cluster, network: Network): Promise<Record<
 async function fullLifecycle(cluster: Cluster, network: Network): Promise<Record<string, number>> {
   await addNodes(cluster, network, 1);
   await install(cluster, network);
+  await expectMinimalCapabilities(cluster, network);
   await followGuide(cluster, "policy");
 
   await addNodes(cluster, network, 1);
@@ -54,6 +55,7 @@ async function fullLifecycle(cluster: Cluster, network: Network): Promise<Record
   startPrometheus(cluster);
   paths += await checkPolicies(cluster, "nftables");
   await expectNoAlerts(cluster);
+  await expectQuietLogs(cluster);
 
   await drainTyphaNode(cluster);
   const rebootConnections = await rebootUnderTraffic(cluster, 3);
