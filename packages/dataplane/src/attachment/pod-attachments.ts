@@ -21,7 +21,7 @@ const POLL_MS = 500;
 /** Exists only while the br_netfilter module is loaded. */
 const BR_NETFILTER_SYSCTL = "net/bridge/bridge-nf-call-iptables";
 /** With link-local learning, a pod could move a neighbor's MAC address to its own port with one LLDP frame. */
-const POD_BRIDGE_OPTIONS = { callsNetfilter: true, linkLocalLearning: false };
+export const POD_BRIDGE_OPTIONS = { callsNetfilter: true, linkLocalLearning: false } as const;
 
 /** An endpoint as the datastore describes it, and what the kernel shows for it. */
 interface Pod {

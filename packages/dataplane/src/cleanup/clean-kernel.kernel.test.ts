@@ -11,6 +11,7 @@ const LISTINGS = [
   "nft list tables",
   "ip -4 route show table all",
   "ip -6 route show table 1",
+  "ip -details link show type bridge",
   "ip -4 rule",
   "ip -6 rule",
   "ip -o -4 address",
@@ -18,6 +19,8 @@ const LISTINGS = [
 ];
 
 const KEPT = [
+  "ip link add cni0 type bridge",
+  "ip link add docker0 type bridge nf_call_iptables 1 nf_call_ip6tables 1",
   "nft add table ip calicoish",
   "ip route replace 10.65.0.2 dev calia",
   "ip route add 10.0.99.0/24 via 10.65.0.2 dev calia proto bird",
@@ -27,8 +30,10 @@ const KEPT = [
   "ip rule add priority 99 not fwmark 0x1/0x1 table 1",
 ];
 
-/** Objects of WireGuard routing and of an interrupted table swap. The end-to-end test covers the rest. */
+/** Objects of pod bridges, WireGuard routing and an interrupted table swap. The end-to-end test covers the rest. */
 const REMOVED = [
+  "nft add table bridge calico-bridge",
+  "ip link set cni0 type bridge nf_call_iptables 1 nf_call_ip6tables 1 no_linklocal_learn 1",
   "nft add table ip6 calico-standby",
   "ip route add throw 10.71.0.0/24 table 1 proto 80",
   "ip -6 route add throw fd71::/64 table 1 proto 80",
@@ -37,7 +42,9 @@ const REMOVED = [
 ];
 
 kernelTests(import.meta.filename, () => {
-  test("removes routing rules and peering addresses, and keeps the pod's routes", { timeout: 60_000 }, (t) => {
+  test("removes bridge options, routing rules and peering addresses, and keeps the pod's routes", {
+    timeout: 60_000,
+  }, (t) => {
     const lab = new KernelLab();
     t.after(() => lab.close());
     lab.addPod("a", "10.65.0.2", "fd65::2");

@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from "node:util";
 import {
   type Link,
   openRouteConnection,
@@ -6,6 +7,7 @@ import {
   type RouteOperation,
 } from "@bulrush/netlink";
 import { openNftConnection, Transaction } from "@bulrush/nftables";
+import { POD_BRIDGE_OPTIONS } from "../attachment/pod-attachments.ts";
 import type { DataplaneConfig } from "../config/dataplane-config.ts";
 import { isOwnTable } from "../desired/tables.ts";
 import { planBandwidth, QUEUE_DEVICE_PREFIX, queueDeviceOf } from "../qos/bandwidth-plan.ts";
@@ -31,6 +33,7 @@ const STEPS: Readonly<Record<string, FindRemovals>> = {
   routes,
   "bandwidth limits": bandwidthLimits,
   devices,
+  "bridge options": bridgeOptions,
   "BGP peering addresses": peeringAddresses,
   "IP-in-IP addresses": ipipAddresses,
 };
@@ -121,6 +124,14 @@ function* devices(kernel: RouteConnection, config: DataplaneConfig): Iterable<Re
       (kind === "ifb" && name.startsWith(QUEUE_DEVICE_PREFIX))
     )
       yield [`device ${name}`, { kind: "delete-link", link: index }];
+}
+
+/** Restores the kernel's defaults on bridges that have exactly the options that the dataplane sets. */
+function* bridgeOptions(kernel: RouteConnection): Iterable<Removal> {
+  const change = { bridge: { callsNetfilter: false, linkLocalLearning: true } };
+  for (const { bridge, index, name } of kernel.links())
+    if (isDeepStrictEqual(bridge, POD_BRIDGE_OPTIONS))
+      yield [`filtering options of bridge ${name}`, { kind: "change-link", link: index, change }];
 }
 
 function* peeringAddresses(kernel: RouteConnection): Iterable<Removal> {
