@@ -74,7 +74,7 @@ export class ClusterWorld {
     routes.write({ kind: "replace-address", address: { device, address: `${API_ADDRESS}/32` } });
     routes.close();
     const store = await KubernetesStore.start({ extraArgs: ["--bind-address=0.0.0.0"] });
-    const world = new ClusterWorld(network, store, await issueClusterTls(DIRECTORY), nodes);
+    const world = new ClusterWorld(network, store, await issueClusterTls(join(DIRECTORY, "tls")), nodes);
     const { admin, files, port } = store.server;
     const { token } = await ShippedRole.install(admin);
     writeKubeconfig(KUBECONFIG, `https://${API_ADDRESS}:${port}`, files.caPem, token);

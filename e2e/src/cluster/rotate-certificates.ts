@@ -1,9 +1,9 @@
 import { X509Certificate } from "node:crypto";
-import { copyFileSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { copyFileSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { connect } from "node:tls";
 import type { TlsFiles } from "../lab/certificates.ts";
-import { issueClusterTls } from "./cluster-tls.ts";
+import { issueClusterTls, replaceTlsFiles } from "./cluster-tls.ts";
 import type { ClusterWorld } from "./cluster-world.ts";
 import type { OperatorView } from "./operator-view.ts";
 
@@ -22,11 +22,11 @@ export async function rotateCertificates(world: ClusterWorld, view: OperatorView
   for (const file of ["cert", "key"] as const) copyFileSync(live.client[file], oldClient[file]);
   const before = await view.connections();
 
-  replaceFile(live.client.ca, [live.client.ca, next.client.ca]);
+  replaceTlsFiles(live, { [live.client.ca]: [live.client.ca, next.client.ca] });
   await world.until("every Typha trusts the new CA", () => view.tlsProblem({ ...next.client, ca: live.client.ca }));
 
   for (const side of ["server", "client"] as const)
-    for (const file of ["cert", "key"] as const) replaceFile(live[side][file], [next[side][file]]);
+    replaceTlsFiles(live, { [live[side].cert]: [next[side].cert], [live[side].key]: [next[side].key] });
   const wanted = new X509Certificate(readFileSync(next.server.cert)).fingerprint256;
   await world.until("every Typha presents its new certificate", async () => {
     for (const { host, port } of world.servers())
@@ -34,7 +34,7 @@ export async function rotateCertificates(world: ClusterWorld, view: OperatorView
     return undefined;
   });
 
-  replaceFile(live.client.ca, [next.client.ca]);
+  replaceTlsFiles(live, { [live.client.ca]: [next.client.ca] });
   await world.until("every Typha rejects the old certificate", async () => {
     const host = await view.whoTakes(oldClient);
     return host === undefined ? view.tlsProblem(next.client) : `${host} accepts it`;
@@ -43,12 +43,6 @@ export async function rotateCertificates(world: ClusterWorld, view: OperatorView
   const ended = [...before].filter(([id]) => !after.has(id)).map(([, hostname]) => hostname);
   if (ended.length > 0) throw new Error(`Streams that did not stay: ${ended.join(", ")}`);
   return before.size;
-}
-
-/** Atomically replaces a file with the concatenation of the source files. */
-function replaceFile(path: string, sources: readonly string[]): void {
-  writeFileSync(`${path}.new`, sources.map((source) => readFileSync(source, "utf8")).join("\n"), { mode: 0o600 });
-  renameSync(`${path}.new`, path);
 }
 
 /** The fingerprint of the certificate that a server shows. */

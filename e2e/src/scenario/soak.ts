@@ -11,8 +11,8 @@ import type { Scenario } from "./scenario.ts";
 
 const NODES = ["host-a", "host-b", "host-c"] as const;
 const CLIENTS = 20;
-/** Of a process at rest: descriptors that a timer or a retry may hold for a moment. */
-const SPARE_DESCRIPTORS = 6;
+/** Allows for retries and for the pool of API server connections, which can still grow after a short first cycle. */
+const SPARE_DESCRIPTORS = 12;
 const MAX_RESIDENT_MB = 700;
 const KERNEL = ["chains", "rules", "sets", "elements", "routes"] as const;
 /** The kernel has some of its own, which come and go. */
