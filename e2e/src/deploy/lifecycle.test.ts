@@ -183,6 +183,8 @@ describe("chart lifecycle", { skip: skipWithoutKube() }, () => {
     await run(helmBinary, "uninstall", "bulrush", "--no-hooks");
     const cleanup = cleanUpNodes("--timeout=86400");
     await scheduled("bulrush-node-cleanup", 0, 2);
+    const owner = await kubectl("get", "ds/bulrush-node-cleanup", "-o=jsonpath={.metadata.ownerReferences[0].name}");
+    assert.equal(owner, "bulrush-cleanup");
     await kubectl("delete", "pod", agents.get("alive") ?? "", "--force");
     await markReady((await scheduled("bulrush-node-cleanup", 1, 1)).get("alive"));
     const { code, output } = await cleanup;

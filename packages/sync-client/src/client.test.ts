@@ -15,6 +15,7 @@ import {
   welcome,
   snapshotOf,
 } from "./testing/fixture.ts";
+import { WarningLog } from "./testing/recorder.ts";
 import { type Peer, ScriptedServer, until } from "./testing/scripted-server.ts";
 import { scene } from "./client-scene.ts";
 
@@ -348,6 +349,21 @@ test("a goodbye of the only server: it is left alone for as long as it asks", as
   await clock.advance(5000);
   await server.accept();
 });
+
+for (const [code, warnings] of [
+  ["draining", 0],
+  ["fell-behind", 1],
+] as const) {
+  test(`losing the server after a ${code} goodbye logs ${warnings} warnings`, async (t) => {
+    const logger = new WarningLog();
+    const fixture = await scene(t, { logger });
+    const peer = await sync(fixture, fixture.server);
+    peer.send({ type: "goodbye", code, reason: "test", retryAfterMs: 8000, peers: [] });
+    peer.websocket.close(1001);
+    await until(() => fixture.client.state().phase === "waiting", "the client waits");
+    assert.equal(logger.warnings.length, warnings);
+  });
+}
 
 test("a server that accepts and then closes is dialled less and less often", async (t) => {
   const fixture = await scene(t);

@@ -42,16 +42,16 @@ export const cleanupNodes: Command = {
 
 async function run(args: Arguments, io: CommandIo): Promise<number> {
   const timeoutMs = timeoutMsOf(args, DEFAULT_TIMEOUT_SECONDS);
-  const manifest = await readManifest(args.need("file"));
-  const { name = "", namespace = "default" } = manifest.metadata ?? {};
+  const body = await readManifest(args.need("file"));
+  const { metadata = {} } = body;
+  const { name = "", namespace = "default" } = metadata;
   const kube = await loadKubeConfig(kubernetesSettings(io));
   const apps = kube.makeApiClient(AppsV1Api);
   const deleteDaemonSet = (): Promise<unknown> =>
     requestIfFound(`delete DaemonSet ${namespace}/${name}`, apps.deleteNamespacedDaemonSet({ namespace, name }));
 
   const job = args.get("owner-job");
-  const ownerReferences = job === undefined ? [] : [await referenceToJob(kube, namespace, job)];
-  const body = { ...manifest, metadata: { ...manifest.metadata, ownerReferences } };
+  if (job !== undefined) metadata.ownerReferences = [await referenceToJob(kube, namespace, job)];
   // Ready pods of an interrupted run say nothing about the nodes' present state.
   await deleteDaemonSet();
   await request(`create DaemonSet ${namespace}/${name}`, apps.createNamespacedDaemonSet({ namespace, body }));
