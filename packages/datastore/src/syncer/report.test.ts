@@ -154,3 +154,13 @@ for (const [kind, error, isProblem] of [
     );
   });
 }
+
+test("throttling is reported at once, but logs a warning only when it lasts for a minute", async () => {
+  const h = await start(...Array.from({ length: 200 }, (): ListStep => ({ error: "DATASTORE_TOO_MANY_REQUESTS" })));
+  const levels = (): string[] => h.logger.records.map(({ level }) => level);
+  assert.equal(h.report().code, "DATASTORE_TOO_MANY_REQUESTS");
+  await h.clock.advance(59_000);
+  assert.deepEqual(levels(), ["info"]);
+  await h.clock.advance(10_000);
+  assert.deepEqual(levels(), ["info", "warn"]);
+});

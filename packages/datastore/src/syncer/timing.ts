@@ -17,3 +17,5 @@ export const SHORT_WATCHES = { first: 5, most: 160 } as const;
 /** Silence after which the server is asked for a sign of life, and how long that may take. */
 export const PROBE_AFTER_MS = 30_000;
 export const PROBE_TIMEOUT_MS = 10_000;
+/** Errors that a healthy server also returns are logged as warnings only after they have lasted this long. */
+export const ROUTINE_ERROR_GRACE_MS = 60_000;

@@ -15,6 +15,7 @@ import {
   MAX_ERRORS_PER_REVISION,
   MIN_RESYNC_INTERVAL_MS,
   MISSING_API_RETRY_MS,
+  ROUTINE_ERROR_GRACE_MS,
   SHORT_WATCH_MS,
   SHORT_WATCHES,
   WATCH_POLL_INTERVAL_MS,
@@ -83,6 +84,7 @@ export class WatcherCache {
   /** How the last turn ended, where that keeps the kind in sync through the next list. */
   #quiet: "api-missing" | "polling" | undefined;
   #trouble: KindTrouble | undefined;
+  #troubleLevel: "info" | "warn" = "info";
 
   constructor(options: WatcherCacheOptions) {
     this.kind = options.kind;
@@ -446,12 +448,14 @@ export class WatcherCache {
 
   #amiss(text: string, code: DatastoreErrorCode): void {
     const known = this.#trouble;
-    if (known?.text === text && known.code === code) return;
     const sinceMs = known?.sinceMs ?? this.#clock.nowMs();
+    // Compaction expires watches, and the API server answers 429 while it fills the watch cache of a new CRD.
+    const isRoutine = code === "DATASTORE_EXPIRED" || code === "DATASTORE_TOO_MANY_REQUESTS";
+    const level = isRoutine && this.#clock.nowMs() - sinceMs < ROUTINE_ERROR_GRACE_MS ? "info" : "warn";
+    if (known?.text === text && known.code === code && level === this.#troubleLevel) return;
     this.#trouble = { text, code, sinceMs };
+    this.#troubleLevel = level;
     const since = new Date(sinceMs).toISOString();
-    // Compaction expires watches routinely. If the list that follows fails, that is logged as a warning.
-    const level = code === "DATASTORE_EXPIRED" ? "info" : "warn";
     this.#options.logger?.[level]("Datastore kind is not in order", { kind: this.kind, reason: text, code, since });
   }
 
