@@ -14,6 +14,7 @@ export class FakeKernel {
           nft: this.nft,
           routes: {
             links: () => [],
+            vethPeer: () => undefined,
             addresses: () => [],
             routes: () => [],
             neighbours: () => [],
