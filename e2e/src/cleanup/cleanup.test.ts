@@ -75,7 +75,8 @@ labTests(import.meta.filename, () => {
 
   const shell = (script: string): string =>
     namespace.run(() => execFileSync("sh", ["-ec", script], { encoding: "utf8" }));
-  const nodeState = (): string => `${shell(LIST_KERNEL)}${readdirSync(FILES, { recursive: true }).sort().join("\n")}`;
+  const nodeState = (): string =>
+    `${shell(LIST_KERNEL)}${readdirSync(FILES, { recursive: true, encoding: "utf8" }).sort().join("\n")}`;
   const start = (args: readonly string[], env: Record<string, string>): Program => {
     const logFile = `/run/${programs.length}.log`;
     const program = Program.start({ name: "bulrush-agent", args, namespace, env: { ...ENV, ...env }, logFile });
@@ -126,8 +127,18 @@ labTests(import.meta.filename, () => {
   test("refuses while the agent runs, then restores the node and keeps pods connected", TIMEOUT, async () => {
     const original = nodeState();
     const agent = await startAgent([
-      ...["table ip calico", "table ip6 calico", "dev vxlan.calico", "dev vxlan-v6.calico", "dev bwcali"],
-      ...["blackhole 10.65", "blackhole fd65", "journal.", "\nmtu", "agent.sock", "endpoint-status/", "gate.conflist"],
+      "table ip calico",
+      "table ip6 calico",
+      "dev vxlan.calico",
+      "dev vxlan-v6.calico",
+      "dev bwcali",
+      "blackhole 10.65",
+      "blackhole fd65",
+      "journal.",
+      "\nmtu",
+      "agent.sock",
+      "endpoint-status/",
+      "gate.conflist",
     ]);
     assert.match(await cleanup(3, { FELIX_ADMINSOCKETPATH: "none" }), /^Cannot clean up: bulrush-agent is running/);
     await agent.stop("SIGKILL");

@@ -119,7 +119,8 @@ export class ClusterWorld {
 
   /** Replaces the Typhas one at a time. Each new one is ready before an old one is drained. Needs a node without Typha. */
   async rollTyphas(env: Env = {}): Promise<void> {
-    for (const [old, view] of [...this.#typhas]) {
+    const previous = new Map(this.#typhas);
+    for (const [old, view] of previous) {
       await this.#addTyphas(1, env);
       this.#typhas.delete(old);
       await this.#publishEndpoints();

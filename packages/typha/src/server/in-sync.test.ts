@@ -87,7 +87,8 @@ async function run(steps: readonly Step[], useWorker: boolean): Promise<void> {
   const received = clients.map((client) => ({ ...client, messages: [...client.transport.messages] }));
   await pool.close();
 
-  for (let { messages, held, required } of received) {
+  for (const { messages, held: initial, required } of received) {
+    let held = initial;
     let status: SyncStatus | undefined;
     for (const message of messages) {
       for (const { value } of "kvs" in message ? message.kvs : []) {
