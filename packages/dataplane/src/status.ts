@@ -54,7 +54,13 @@ export type DriftKind = "chain" | "set" | "map" | "route" | "neighbour" | "devic
 export type FromDataplane =
   /** Sent once, after the first apply: rules and sets are in the kernel. What else has failed is tried again. */
   | { readonly msg: "DataplaneInSync" }
-  | { readonly msg: "WorkloadEndpointStatusUpdate"; readonly id: WorkloadEndpointID; readonly status: EndpointStatus }
+  | {
+      readonly msg: "WorkloadEndpointStatusUpdate";
+      readonly id: WorkloadEndpointID;
+      readonly status: EndpointStatus;
+      /** The pod's veth, if it was discovered from the kernel. */
+      readonly discoveredInterface?: string;
+    }
   | { readonly msg: "WorkloadEndpointStatusRemove"; readonly id: WorkloadEndpointID }
   | { readonly msg: "HostEndpointStatusUpdate"; readonly id: string; readonly status: EndpointStatus }
   | { readonly msg: "HostEndpointStatusRemove"; readonly id: string }

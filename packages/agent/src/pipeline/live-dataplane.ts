@@ -13,7 +13,6 @@ import type {
   DataplaneEvents,
   DataplaneHandle,
   DataplaneStatus,
-  EndpointStatus,
   FromDataplane,
   HostReport,
   Protection,
@@ -21,7 +20,7 @@ import type {
   TrackedFlow,
 } from "@bulrush/dataplane";
 import type { ToDataplane } from "@bulrush/proto";
-import { endpointReports } from "../report/endpoint-report.ts";
+import { endpointReports, type ReportedStatus } from "../report/endpoint-report.ts";
 import { stagedConnections } from "../report/staged-connections.ts";
 import { type AgentVerdict, withProblems } from "../report/with-problems.ts";
 import { replay } from "./replay.ts";
@@ -106,9 +105,9 @@ export class LiveDataplane implements DataplaneHandle {
 
   /** What it was told of endpoints, and has said of them. */
   report(): HostReport {
-    const statuses = (endpoint: string): EndpointStatus | undefined => {
+    const statuses = (endpoint: string): ReportedStatus | undefined => {
       const message = this.#known.get(endpoint);
-      return message !== undefined && "status" in message ? message.status : undefined;
+      return message !== undefined && "status" in message ? message : undefined;
     };
     const { phase = "starting", reason = "the dataplane has said nothing yet" } = this.#status ?? {};
     const problems = this.#protection?.problems ?? [];

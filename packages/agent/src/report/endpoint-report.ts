@@ -3,22 +3,29 @@ import { type DataplaneState, policyIdText } from "@bulrush/calc";
 import type { EndpointReport, EndpointStatus, ProtectionProblem, TierReport } from "@bulrush/dataplane";
 import type { TierInfo } from "@bulrush/proto";
 
+/** An endpoint's last status message from the dataplane. */
+export interface ReportedStatus {
+  readonly status: EndpointStatus;
+  readonly discoveredInterface?: string;
+}
+
 /** `statuses`: by `workload/ID` and `host/ID`, as the dataplane reported last. */
 export function endpointReports(
   state: DataplaneState,
-  statuses: (endpoint: string) => EndpointStatus | undefined,
+  statuses: (endpoint: string) => ReportedStatus | undefined,
   problems: readonly ProtectionProblem[],
 ): readonly EndpointReport[] {
   const unprotected = new Set(problems.filter(({ kind }) => kind === "UnprotectedPod").map(({ subject }) => subject));
   const out: EndpointReport[] = [];
   for (const [id, { id: names, endpoint }] of state.workloadEndpoints) {
     const { ipv4_nets, ipv6_nets, name, profile_ids, tiers } = endpoint;
+    const reported = statuses(`workload/${id}`);
     out.push({
       kind: "workload",
       name: names.workload,
-      interfaceName: name,
+      interfaceName: reported?.discoveredInterface ?? name,
       addresses: [...ipv4_nets, ...ipv6_nets],
-      ...statusOf(unprotected.has(names.workload) ? "unprotected" : statuses(`workload/${id}`)),
+      ...statusOf(unprotected.has(names.workload) ? "unprotected" : reported?.status),
       tiers: tiers.map((tier) => tierReport(tier, "normal")),
       profiles: profile_ids,
     });
@@ -30,7 +37,7 @@ export function endpointReports(
       name: id,
       interfaceName: name,
       addresses: [...expected_ipv4_addrs, ...expected_ipv6_addrs],
-      ...statusOf(statuses(`host/${id}`)),
+      ...statusOf(statuses(`host/${id}`)?.status),
       tiers: [
         ...endpoint.untracked_tiers.map((tier) => tierReport(tier, "untracked")),
         ...endpoint.pre_dnat_tiers.map((tier) => tierReport(tier, "pre-dnat")),

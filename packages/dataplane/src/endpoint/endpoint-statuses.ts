@@ -3,7 +3,6 @@ import type { Interfaces } from "../manager/interfaces.ts";
 import { type LocalWorkload, type WorkloadEndpoints, workloadKey } from "../manager/workload-endpoints.ts";
 import type { EndpointStatus, FromDataplane } from "../status.ts";
 import type { InterfaceSysctls } from "./interface-sysctls.ts";
-import type { WorkloadEndpointID } from "@bulrush/proto";
 
 export interface EndpointStatusInputs {
   readonly endpoints: WorkloadEndpoints;
@@ -15,7 +14,7 @@ export interface EndpointStatusInputs {
 /** Works out what each endpoint's status is, and tells what changed since it told last. */
 export class EndpointStatuses {
   readonly #inputs: EndpointStatusInputs;
-  readonly #workloads = new Map<string, { readonly id: WorkloadEndpointID; readonly status: EndpointStatus }>();
+  readonly #workloads = new Map<string, Extract<FromDataplane, { msg: "WorkloadEndpointStatusUpdate" }>>();
   readonly #hosts = new Map<string, EndpointStatus>();
 
   constructor(inputs: EndpointStatusInputs) {
@@ -44,9 +43,12 @@ export class EndpointStatuses {
       const owns = endpoints.ownerOf(name) === workload;
       const up = owns && state === "active" && interfaces.get(name)?.up === true && sysctls.isConfigured(name);
       const status: EndpointStatus = up ? "up" : "down";
-      if (this.#workloads.get(key)?.status === status) continue;
-      this.#workloads.set(key, { id: workload.id, status });
-      messages.push({ msg: "WorkloadEndpointStatusUpdate", id: workload.id, status });
+      const discovered = workload.attachment === undefined ? {} : { discoveredInterface: name };
+      const previous = this.#workloads.get(key);
+      if (previous?.status === status && previous.discoveredInterface === discovered.discoveredInterface) continue;
+      const message = { msg: "WorkloadEndpointStatusUpdate", id: workload.id, status, ...discovered } as const;
+      this.#workloads.set(key, message);
+      messages.push(message);
     }
     for (const [key, { id }] of this.#workloads)
       if (!seen.has(key)) {
