@@ -16,7 +16,7 @@ const isUnit = (file: string): boolean =>
 
 /** Timeouts only catch hangs, so they leave room for an overloaded machine. Kernel tests mostly wait for packets. */
 const SUITES = new Map([
-  ["unit", { includes: isUnit, filesPerCore: 2, testTimeoutSeconds: 180 }],
+  ["unit", { includes: isUnit, filesPerCore: 3, testTimeoutSeconds: 180 }],
   ["e2e", { includes: (file: string) => !isUnit(file), filesPerCore: 1, testTimeoutSeconds: 900 }],
   ["all", { includes: () => true, filesPerCore: 1, testTimeoutSeconds: 3600 }],
 ]);

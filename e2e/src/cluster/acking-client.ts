@@ -1,4 +1,5 @@
 import { systemClock } from "@bulrush/base";
+import { testRandom } from "@bulrush/base/testing";
 import { createSyncClient, type SyncClient } from "@bulrush/sync-client";
 import type { ClusterWorld } from "./cluster-world.ts";
 
@@ -11,7 +12,7 @@ export async function startAckingClient(world: ClusterWorld, hostname: string, i
     info,
     syncer: "felix",
     clock: systemClock({ keepAlive: true }),
-    random: Math.random,
+    random: testRandom,
     callbacks: {
       onUpdates: () => undefined,
       onStatusUpdated: () => undefined,

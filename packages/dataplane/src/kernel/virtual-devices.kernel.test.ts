@@ -12,7 +12,7 @@ kernelTests(import.meta.filename, () => {
   const skip = spawnSync("ethtool", ["--version"]).status !== 0 && "ethtool is not installed";
 
   test("virtualDevices() reads and writes threaded NAPI, and fails on devices without NAPI", { skip }, () => {
-    // A veth with GRO uses NAPI, like a WireGuard device with a peer. The loopback device does not.
+    // A veth with GRO uses NAPI, like a WireGuard device with a peer. The other end, without GRO, does not.
     execFileSync("ip", ["link", "add", "v0", "up", "type", "veth", "peer", "name", "v1"]);
     execFileSync("ethtool", ["-K", "v0", "gro", "on"]);
     for (const isWanted of [true, false]) {
@@ -22,7 +22,7 @@ kernelTests(import.meta.filename, () => {
       assert.equal(settings.read("v0/threaded"), value);
       assert.deepEqual(planThreading("v0", isWanted, true, settings), { kind: "as-wanted" });
     }
-    assert.throws(() => settings.write("lo/threaded", "1"), { errno: -95 });
+    assert.throws(() => settings.write("v1/threaded", "1"), { errno: -95 });
     assert.equal(settings.read("nothing/threaded"), undefined);
     assert.equal(planThreading("nothing", true, true, settings).kind, "cannot");
     assert.throws(() => settings.write("nothing/threaded", "1"), { code: "ENOENT" });

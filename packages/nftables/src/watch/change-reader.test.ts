@@ -38,7 +38,7 @@ test("a change is what was told since the last generation, with whose it is", ()
 
 test("messages of other subsystems, and tables of families that we do not know, are passed by", () => {
   const reader = new ChangeReader();
-  assert.deepEqual(read(reader, notice(0x0106, 2, CALICO), notice(0x0a00, 7, T), notice(0x0a0f, 0, GENERATION)), [
+  assert.deepEqual(read(reader, notice(0x0106, 2, CALICO), notice(0x0a00, 99, T), notice(0x0a0f, 0, GENERATION)), [
     [[], "nft (1234)"],
   ]);
 });
