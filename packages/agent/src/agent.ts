@@ -332,6 +332,8 @@ export function createAgent(options: AgentOptions): Agent {
       if (status.phase !== dataplaneStatus?.phase)
         dataplaneLogger.info("Dataplane", { phase: status.phase, reason: status.reason });
       dataplaneStatus = status;
+      // Sources have no disconnect event. The dataplane sends a status twice a second while it depends on this.
+      dataplane?.setInputStale(!source.report().connected || driver.status !== "in-sync");
       health.onDataplaneStatus(status);
       protectionLog.update(status.protection.problems);
       source.reportProtection?.(protectionReport(status.protection));

@@ -17,6 +17,11 @@ export interface DataplaneHandle {
   mark(sequence: number): void;
   /** Reads the kernel state back and repairs it, at the next pass. */
   resync(): void;
+  /**
+   * Reports whether the sender has lost its connection to the datastore. While it has, no endpoint is assumed to own a
+   * new interface that reuses its address. Cheap, and causes no apply. Initially false.
+   */
+  setInputStale?(isStale: boolean): void;
   /** Resolves after the last callback. */
   stop(): Promise<void>;
 }

@@ -170,6 +170,10 @@ export class LiveDataplane implements DataplaneHandle {
     else void this.#inTurn(() => Promise.resolve(this.#inner.handle.mark(sequence)));
   }
 
+  setInputStale(isStale: boolean): void {
+    this.#inner.handle.setInputStale?.(isStale);
+  }
+
   resync(): void {
     this.#inner.handle.resync();
   }

@@ -110,6 +110,7 @@ kernelTests(import.meta.filename, () => {
     });
 
     void test("cannot take a neighbor's identity by configuring its address, even across an agent restart", async () => {
+      lab.run("ip -n attacker addr flush dev eth0");
       lab.run("ip -n attacker addr add 10.65.0.2/32 dev eth0");
       await dataplane.stop();
       dataplane = await startCniDataplane(...pods);

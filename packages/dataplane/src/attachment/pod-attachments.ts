@@ -14,6 +14,7 @@ import { singleAddress } from "../route/address-owners.ts";
 import { FlowCleanup } from "../route/flow-cleanup.ts";
 import { type Binding, bindEndpoints, type Veth } from "./bindings.ts";
 import { classifyLinks, HostLinks, type RouteSummary, summarizeRoutes } from "./host-links.ts";
+import { type PreviousRun, readPreviousRun } from "./previous-run.ts";
 import { assessPods } from "./unprotected-pods.ts";
 
 /** The kernel sends no event for an address inside a pod or for a loaded module, so both are polled while awaited. */
@@ -75,6 +76,9 @@ export class PodAttachments {
   #links: HostLinks | undefined;
   /** `undefined` while the routes need to be listed again. */
   #routes: RouteSummary | undefined;
+  /** Set only during the first discovery. */
+  #previousRun: PreviousRun | undefined;
+  #isInputStale = false;
   #dirty = true;
 
   constructor(options: PodAttachmentsOptions) {
@@ -91,6 +95,11 @@ export class PodAttachments {
       this.#node = { podCidrs: message.pod_cidrs ?? [], nodeAddresses };
       this.#dirty = true;
     }
+  }
+
+  /** See `DataplaneHandle.setInputStale`. */
+  setInputStale(isStale: boolean): void {
+    this.#isInputStale = isStale;
   }
 
   /** Records that a link or one of its addresses changed. */
@@ -127,6 +136,7 @@ export class PodAttachments {
     const links = new HostLinks(listLinks(), this.#options.config.interfacePrefixes);
     const failures: string[] = [];
     try {
+      if (this.#links === undefined) this.#adopt(links, kernel);
       this.#bind(links, kernel, nowMs, failures);
       this.#enableBridgeNetfilter(this.#classify(links, kernel), links, kernel);
     } catch (cause) {
@@ -135,6 +145,7 @@ export class PodAttachments {
       throw new DataplaneError(message, { code: "DATAPLANE_MONITOR", op: "Discover pod interfaces", cause });
     }
     this.#links = links;
+    this.#previousRun = undefined;
     failures.push(...this.#flows.run(kernel.conntrack).failures);
     const states = new Set([...this.#pods.values()].map(({ binding }) => binding.state));
     const awaitsPort = (["missing", "detached", "conflict"] as const).some((state) => states.has(state));
@@ -190,6 +201,17 @@ export class PodAttachments {
     }
   }
 
+  /** Restores what the previous run knew, so that a restart opens nothing and changes no pod's identity. */
+  #adopt(links: HostLinks, kernel: Kernel): void {
+    if (!links.all.some((link) => links.mayCarryPods(link))) return;
+    this.#previousRun = readPreviousRun(kernel.nft);
+    for (const { index, kind, name } of links.all) {
+      if (this.#previousRun?.podInterfaces.has(name) !== true) continue;
+      this.#used.add(index);
+      if (kind === "bridge") this.#cniBridges.add(index);
+    }
+  }
+
   #bind(links: HostLinks, kernel: Kernel, nowMs: number, failures: string[]): void {
     const unbound: Pod[] = [];
     const taken = new Set<string>();
@@ -215,7 +237,10 @@ export class PodAttachments {
       const unused = found.filter(({ index }) => !this.#used.has(index));
       const candidates = [certain, unused].find(({ length }) => length > 0) ?? found;
       const mayBeStale = pod.mayBeStale && certain.length === 0;
-      return { pod, addresses: pod.addresses, candidates, mayBeStale, previous: pod.binding };
+      // The delay waits for news from the datastore, so it starts again for as long as none can arrive.
+      const previous: Binding =
+        this.#isInputStale && pod.binding.state === "delayed" ? { state: "detached" } : pod.binding;
+      return { pod, addresses: pod.addresses, candidates, mayBeStale, previous };
     });
     for (const [{ pod }, binding] of bindEndpoints(requests, taken, nowMs)) this.#setBinding(pod, binding, links);
   }
@@ -244,8 +269,9 @@ export class PodAttachments {
       this.#used.add(index);
       if (bridge !== undefined) this.#used.add(bridge.index);
       if (bridge !== undefined && pod.workload.id.orchestrator === "k8s") this.#cniBridges.add(bridge.index);
-      // The pod must not inherit connections. At start-up they are its own, from before the agent restarted.
-      if (this.#links !== undefined) this.#flows.add(pod.addresses);
+      // A new pod must not inherit connections. A pod that ran before the agent started keeps its own.
+      if (this.#links !== undefined || this.#previousRun?.bound.has(binding.veth.name) === false)
+        this.#flows.add(pod.addresses);
       for (const address of pod.addresses) this.#released.delete(address);
     }
     if (wasBound || binding.state === "bound") this.#publish(pod);
@@ -278,7 +304,8 @@ export class PodAttachments {
         const peer = kernel.routes.vethPeer(link);
         if (peer === undefined) continue;
         const veth: Veth = { index, name, attachment: { kind: "bridged", bridge, mac: peer.mac } };
-        for (const address of peer.addresses) add(address, veth);
+        const pinned = [...(this.#previousRun?.portByAddress ?? [])].flatMap(([ip, port]) => (port === name ? ip : []));
+        for (const address of pinned.length > 0 ? pinned : peer.addresses) add(address, veth);
       } catch (error) {
         // A pod can make this fail by changing its addresses constantly, which must not affect other pods.
         failures.push(`Failed to read the addresses behind bridge port ${name}: ${messageOf(error)}`);

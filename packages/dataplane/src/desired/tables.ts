@@ -5,7 +5,7 @@ import { DesiredTable } from "./desired-table.ts";
 export type DesiredTables = ReadonlyMap<Family, DesiredTable>;
 
 /** The table that is ours in each family. Foreign tables are never touched. */
-const TABLE_NAME = "calico";
+export const TABLE_NAME = "calico";
 
 /** True for the names of the dataplane's tables: `calico` and `calico-...`. */
 export function isOwnTable(name: string): boolean {

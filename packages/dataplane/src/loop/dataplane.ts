@@ -115,6 +115,10 @@ class DataplaneLoop implements InspectableDataplane {
     this.#wake();
   }
 
+  setInputStale(isStale: boolean): void {
+    this.#running?.state.attachments.setInputStale(isStale);
+  }
+
   resync(): void {
     this.#running?.programmer.queueRefresh();
     this.#running?.state.attachments.queueResync();

@@ -207,6 +207,22 @@ export function cniSuite(plugin: "ptp" | "bridge"): void {
       assert.deepEqual(dataplane.status()?.protection, { workloads: 3, problems: [] });
     });
 
+    void test("deletes the connections of an address that was reused while the agent was stopped", async () => {
+      const outside = await lab.openDatagrams("ext", "192.168.7.2", 53);
+      const first = await lab.openDatagrams("b", "10.65.0.3", 5000);
+      first.send("192.168.7.2", 53, "query");
+      assert.equal(await outside.receive(), "query");
+      outside.send("10.65.0.3", 5000, "reply");
+      assert.equal(await first.receive(), "reply");
+
+      await dataplane.stop();
+      lab.detach("b");
+      lab.attach(plugin, "heir", 3);
+      dataplane = await startCniDataplane(cniPod("heir", 3, "isolated"));
+      (await lab.openDatagrams("heir", "10.65.0.3", 5000)).send("192.168.7.2", 53, "inherited");
+      assert.equal(await outside.receive(), "");
+    });
+
     void test("reports a macvlan pod as unprotected", async () => {
       lab.attach("macvlan", "direct", 9);
       await dataplane.send(cniPod("direct", 9, "isolated"));

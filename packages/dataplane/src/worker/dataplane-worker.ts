@@ -43,6 +43,9 @@ port.on("message", (message: ToWorker) => {
     case "mark":
       dataplane.mark(message.sequence);
       return;
+    case "input-stale":
+      dataplane.setInputStale?.(message.isStale);
+      return;
     case "resync":
       dataplane.resync();
       return;

@@ -9,6 +9,7 @@ export type ToWorker =
   | { readonly kind: "send"; readonly batch: number; readonly messages: readonly ToDataplane[] }
   | { readonly kind: "mark"; readonly sequence: number }
   | { readonly kind: "resync" }
+  | { readonly kind: "input-stale"; readonly isStale: boolean }
   | { readonly kind: "inspect"; readonly question: number }
   | { readonly kind: "stop" };
 

@@ -82,6 +82,10 @@ class WorkerHandle implements InspectableDataplane {
     this.#post({ kind: "mark", sequence });
   }
 
+  setInputStale(isStale: boolean): void {
+    this.#post({ kind: "input-stale", isStale });
+  }
+
   resync(): void {
     this.#post({ kind: "resync" });
   }
