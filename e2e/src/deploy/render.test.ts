@@ -44,6 +44,7 @@ const BAD_VALUES: readonly (readonly [setting: string, field: RegExp])[] = [
   ["agent.resources.limits.memory=1GB", /agent.resources.limits.memory/],
   ["agent.extraEnv[0].name=A,agent.extraEnv[0].value=1", /agent.extraEnv.0.value/],
   ["agent.policyOnly=true,networking.enabled=true", /agent.policyOnly/],
+  ["agent.interfacePrefix=veth", /agent.interfacePrefix/],
   ["cni.confDir=net.d", /cni.confDir/],
   ["monitoring.operator=true", /monitoring.enabled/],
   ["monitoring.agentPort=9093", /monitoring.agentPort/],

@@ -17,6 +17,12 @@
   {{- end }}
 {{- end }}
 
+{{- range splitList "," .Values.agent.interfacePrefix }}
+  {{- if or (hasPrefix . "veth") (hasPrefix "veth" .) }}
+    {{- fail (printf "agent.interfacePrefix %q also matches veths that are not pods; keep the default, which discovers ptp and bridge pods" .) }}
+  {{- end }}
+{{- end }}
+
 {{- if and .Values.typha.autoscaler.enabled (ne (toString .Values.typha.replicas) "auto") }}
   {{- fail "typha.replicas must be \"auto\" when typha.autoscaler.enabled is true" }}
 {{- end }}
