@@ -1,4 +1,6 @@
-import { messageOf } from "@bulrush/base";
+import { crc32 } from "node:zlib";
+import { messageOf, type Random, seededRandom } from "@bulrush/base";
+import { testRandom } from "@bulrush/base/testing";
 import { tlsFromParameters } from "@bulrush/sync-client";
 import type { FromWorker, ToWorker } from "./load-messages.ts";
 import type { LoadPlan } from "./load-plan.ts";
@@ -9,7 +11,7 @@ export function runWorker(): void {
   let worker: Promise<LoadWorker> | undefined;
   const tell = (message: FromWorker): void => void process.send?.(message, undefined, undefined, () => {});
   const start = async (plan: LoadPlan): Promise<LoadWorker> =>
-    new LoadWorker(plan, await tlsFromParameters(plan.tls)?.(), Math.random);
+    new LoadWorker(plan, await tlsFromParameters(plan.tls)?.(), randomFor(plan));
   process.on("disconnect", () => process.exit(1));
   // Ctrl-C is for the parent, which asks for the last reports.
   process.on("SIGINT", () => {});
@@ -31,4 +33,9 @@ export function runWorker(): void {
       () => process.exit(1),
     );
   });
+}
+
+/** Derives a separate sequence for each worker from BULRUSH_SEED, so that workers do not back off in step. */
+function randomFor(plan: LoadPlan): Random {
+  return seededRandom(crc32(`${plan.namePrefix}/${testRandom()}`));
 }

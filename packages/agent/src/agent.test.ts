@@ -56,6 +56,7 @@ test("the agent starts its dataplane with the settings of all sources, then send
       ["VXLANPort", "1"],
       ["LogPrefix", "env"],
       ["FelixHostname", "h"],
+      ["DatastoreType", ""],
       ["MTUFile", "none"],
       ["EndpointStatusPathPrefix", "none"],
     ]),
