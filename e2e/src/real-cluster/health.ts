@@ -25,28 +25,24 @@ export async function expectMinimalCapabilities(cluster: Cluster, network: Netwo
   }
 }
 
-/** Starts Prometheus with the chart's alert rules. It discovers its targets from the chart's annotated Services. */
-export function startPrometheus({ controlPlane }: Cluster): void {
-  controlPlane.write("prometheus.yaml", {
+/** Starts Prometheus with the chart's alert rules. It scrapes the current endpoints of the chart's metrics Services. */
+export async function startPrometheus(cluster: Cluster): Promise<void> {
+  // Debian builds Prometheus without Kubernetes service discovery.
+  const jobs = ["calico-typha", "bulrush-agent"].map(async (job) => {
+    const { items } = await cluster.get<{
+      items: { ports: [{ port: number }]; endpoints: { addresses: [string] }[] }[];
+    }>("endpointslices", "--namespace=kube-system", `--selector=kubernetes.io/service-name=${job}-metrics`);
+    const targets = items.flatMap(({ ports, endpoints }) =>
+      endpoints.map(({ addresses }) => `${addresses[0]}:${ports[0].port}`),
+    );
+    return { job_name: job, static_configs: [{ targets }] };
+  });
+  cluster.controlPlane.write("prometheus.yaml", {
     global: { scrape_interval: "2s", evaluation_interval: "2s" },
     rule_files: [join(REPOSITORY, "deploy/helm/bulrush/files/alerts.yaml")],
-    scrape_configs: [
-      {
-        job_name: "services",
-        kubernetes_sd_configs: [{ role: "endpoints", kubeconfig_file: "admin.conf" }],
-        relabel_configs: [
-          {
-            source_labels: ["__meta_kubernetes_service_annotation_prometheus_io_scrape"],
-            regex: "true",
-            action: "keep",
-          },
-          { source_labels: ["__meta_kubernetes_endpoint_port_name"], regex: "metrics", action: "keep" },
-          { source_labels: ["__meta_kubernetes_pod_label_k8s_app"], target_label: "job" },
-        ],
-      },
-    ],
+    scrape_configs: await Promise.all(jobs),
   });
-  controlPlane.daemon("prometheus", ["--config.file=prometheus.yaml", "--web.listen-address=127.0.0.1:9090"]);
+  cluster.controlPlane.daemon("prometheus", ["--config.file=prometheus.yaml", "--storage.tsdb.path=prometheus"]);
 }
 
 /** Waits for a 20-second window in which every pod was scraped and no alert was pending. None may ever have fired. */

@@ -52,7 +52,7 @@ async function fullLifecycle(cluster: Cluster, network: Network): Promise<Record
   // Our networking must gate pods without being asked to.
   const gate = network === "bulrush" ? "" : " --set cniGate.enabled=true";
   const upgradeConnections = await upgradeUnderTraffic(cluster, `--set monitoring.enabled=true${gate}`);
-  startPrometheus(cluster);
+  await startPrometheus(cluster);
   paths += await checkPolicies(cluster, "nftables");
   await expectNoAlerts(cluster);
   await expectQuietLogs(cluster);
