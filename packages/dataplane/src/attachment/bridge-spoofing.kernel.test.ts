@@ -118,6 +118,15 @@ kernelTests(import.meta.filename, () => {
       await assertPaths(lab, { open: [["friend", 4]] });
     });
 
+    void test("is closed and reported if it copies a neighbor's MAC address before it is bound", async () => {
+      lab.run(`ip -n unknown link set eth0 address ${lab.macOf("victim")}`);
+      await dataplane.send(cniPod("unknown", 5, "open"));
+      await assertPaths(lab, { closed: [["unknown", 1]] });
+      await assertPaths(lab, { open: [["friend", 4]] });
+      assert.equal(dataplane.status()?.protection.problems[0]?.subject, "default/unknown");
+      await dataplane.send(workloadRemove("unknown"));
+    });
+
     void test("is filtered again after another process disables bridge filtering", async () => {
       lab.run("sysctl -qw net.bridge.bridge-nf-call-iptables=0");
       lab.run("ip link set cni0 type bridge nf_call_iptables 0");

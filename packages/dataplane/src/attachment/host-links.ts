@@ -15,19 +15,23 @@ export interface RouteSummary {
   readonly hostRoutes: ReadonlyMap<string, readonly number[]>;
   /** Devices that lead to a gateway. */
   readonly transit: ReadonlySet<number>;
+  /** Devices of default routes. A pod can be a gateway, for a VPN for example, but not the default gateway. */
+  readonly defaults: ReadonlySet<number>;
 }
 
 export function summarizeRoutes(routes: readonly Route[]): RouteSummary {
   const hostRoutes = new Map<string, number[]>();
   const transit = new Set<number>();
+  const defaults = new Set<number>();
   for (const route of routes)
     for (const { device, via } of route.hops ?? [route]) {
       if (device === undefined) continue;
       const address = singleAddress(route.destination);
+      if (route.destination.endsWith("/0")) defaults.add(device);
       if (via !== undefined) transit.add(device);
       else if (address !== undefined) hostRoutes.set(address, [...(hostRoutes.get(address) ?? []), device]);
     }
-  return { hostRoutes, transit };
+  return { hostRoutes, transit, defaults };
 }
 
 /** An immutable view of the node's links. */
@@ -106,7 +110,7 @@ export function classifyLinks(evidence: LinkEvidence): PodNetwork {
   };
   const addressesOn = ({ index }: Link): string[] => [...(interfaces.byIndex(index)?.addresses ?? [])];
   const isUplink = (link: Link): boolean =>
-    routes.transit.has(link.index) || addressesOn(link).some((address) => nodeAddresses.includes(address));
+    routes.defaults.has(link.index) || addressesOn(link).some((address) => nodeAddresses.includes(address));
 
   const veths = links.all.filter((link) => links.isRoutedVeth(link));
   const routedToPodCidr = new Set([...routes.hostRoutes].flatMap(([ip, devices]) => (inPodCidr(ip) ? devices : [])));
@@ -132,7 +136,7 @@ export function classifyLinks(evidence: LinkEvidence): PodNetwork {
     (link) =>
       !carriesPods.has(link) &&
       !links.isNamedWorkload(link) &&
-      ((link.kind !== "veth" && link.kind !== "bridge") || isUplink(link)),
+      ((link.kind !== "veth" && link.kind !== "bridge") || isUplink(link) || routes.transit.has(link.index)),
   );
   const names = (some: readonly Link[]): string[] => some.map(({ name }) => name).sort();
   return {

@@ -10,11 +10,12 @@ import type { Interfaces } from "../manager/interfaces.ts";
 import type { PodNetworkManager } from "../manager/pod-network-manager.ts";
 import { addressesOf, type LocalWorkload, type WorkloadEndpoints, workloadKey } from "../manager/workload-endpoints.ts";
 import type { Protection } from "../protection/protection.ts";
+import { endpointDigest } from "../render/binding-record.ts";
 import { singleAddress } from "../route/address-owners.ts";
 import { FlowCleanup } from "../route/flow-cleanup.ts";
 import { type Binding, bindEndpoints, type Veth } from "./bindings.ts";
 import { classifyLinks, HostLinks, type RouteSummary, summarizeRoutes } from "./host-links.ts";
-import { type PreviousRun, readPreviousRun } from "./previous-run.ts";
+import { readPreviousRun, restoreVeth } from "./previous-run.ts";
 import { assessPods } from "./unprotected-pods.ts";
 
 /** The kernel sends no event for an address inside a pod or for a loaded module, so both are polled while awaited. */
@@ -76,8 +77,8 @@ export class PodAttachments {
   #links: HostLinks | undefined;
   /** `undefined` while the routes need to be listed again. */
   #routes: RouteSummary | undefined;
-  /** Set only during the first discovery. */
-  #previousRun: PreviousRun | undefined;
+  /** The pods that ran before the agent started are bound, so any further binding is a new pod. */
+  #knowsRunningPods = false;
   #isInputStale = false;
   #dirty = true;
 
@@ -113,7 +114,8 @@ export class PodAttachments {
       const link = this.#links?.byIndex.get(device);
       if (device === 0 || (link !== undefined && this.#links?.mayCarryPods(link) !== true)) return false;
       if (via === undefined) return singleAddress(route.destination) !== undefined;
-      return kind === "route" && this.#routes?.transit.has(device) !== true;
+      // Routes to other nodes come and go all the time, and do not change the role of an uplink.
+      return (kind === "route" ? this.#routes?.transit : this.#routes?.defaults)?.has(device) !== true;
     });
     if (!isRelevant || this.#routes === undefined) return false;
     this.queueResync();
@@ -145,7 +147,7 @@ export class PodAttachments {
       throw new DataplaneError(message, { code: "DATAPLANE_MONITOR", op: "Discover pod interfaces", cause });
     }
     this.#links = links;
-    this.#previousRun = undefined;
+    this.#knowsRunningPods = true;
     failures.push(...this.#flows.run(kernel.conntrack).failures);
     const states = new Set([...this.#pods.values()].map(({ binding }) => binding.state));
     const awaitsPort = (["missing", "detached", "conflict"] as const).some((state) => states.has(state));
@@ -201,15 +203,23 @@ export class PodAttachments {
     }
   }
 
-  /** Restores what the previous run knew, so that a restart opens nothing and changes no pod's identity. */
+  /** Restores the previous run's bindings, so that a restart opens nothing and changes no pod's identity. */
   #adopt(links: HostLinks, kernel: Kernel): void {
-    if (!links.all.some((link) => links.mayCarryPods(link))) return;
-    this.#previousRun = readPreviousRun(kernel.nft);
+    const previous = links.all.some((link) => links.mayCarryPods(link)) ? readPreviousRun(kernel.nft) : undefined;
+    if (previous === undefined) return;
     for (const { index, kind, name } of links.all) {
-      if (this.#previousRun?.podInterfaces.has(name) !== true) continue;
+      if (!previous.podInterfaces.has(name)) continue;
       this.#used.add(index);
       if (kind === "bridge") this.#cniBridges.add(index);
     }
+    for (const pod of this.#pods.values()) {
+      const record = previous.bindings.get(endpointDigest(pod.workload));
+      if (record === undefined) continue;
+      const veth = restoreVeth(record, links);
+      pod.seenOnVeth = true;
+      this.#setBinding(pod, veth === undefined ? { state: "detached" } : { state: "bound", veth }, links);
+    }
+    this.#knowsRunningPods = true;
   }
 
   #bind(links: HostLinks, kernel: Kernel, nowMs: number, failures: string[]): void {
@@ -242,7 +252,16 @@ export class PodAttachments {
         this.#isInputStale && pod.binding.state === "delayed" ? { state: "detached" } : pod.binding;
       return { pod, addresses: pod.addresses, candidates, mayBeStale, previous };
     });
-    for (const [{ pod }, binding] of bindEndpoints(requests, taken, nowMs)) this.#setBinding(pod, binding, links);
+    for (const [{ pod }, binding] of bindEndpoints(requests, taken, nowMs))
+      this.#setBinding(pod, this.#hasDuplicateMac(binding, links) ? { state: "conflict" } : binding, links);
+  }
+
+  /** A pod that copied the MAC address of a neighbor or of the bridge would take over its forwarding entry. */
+  #hasDuplicateMac(binding: Binding, links: HostLinks): boolean {
+    if (binding.state !== "bound" || binding.veth.attachment.kind !== "bridged") return false;
+    const { bridge, mac } = binding.veth.attachment;
+    const neighbors = this.#options.endpoints.bridged();
+    return links.byName.get(bridge)?.mac === mac || neighbors.some(({ attachment }) => attachment.mac === mac);
   }
 
   #isStillBound({ addresses, binding }: Pod, links: HostLinks, kernel: Kernel): boolean {
@@ -270,8 +289,7 @@ export class PodAttachments {
       if (bridge !== undefined) this.#used.add(bridge.index);
       if (bridge !== undefined && pod.workload.id.orchestrator === "k8s") this.#cniBridges.add(bridge.index);
       // A new pod must not inherit connections. A pod that ran before the agent started keeps its own.
-      if (this.#links !== undefined || this.#previousRun?.bound.has(binding.veth.name) === false)
-        this.#flows.add(pod.addresses);
+      if (this.#knowsRunningPods) this.#flows.add(pod.addresses);
       for (const address of pod.addresses) this.#released.delete(address);
     }
     if (wasBound || binding.state === "bound") this.#publish(pod);
@@ -297,15 +315,14 @@ export class PodAttachments {
       const { index, name } = link;
       const bridge = links.bridgeOf(link)?.name;
       if (bridge === undefined) {
-        if (!routes.transit.has(index)) routed.set(index, { index, name, attachment: { kind: "routed" } });
+        if (!routes.defaults.has(index)) routed.set(index, { index, name, attachment: { kind: "routed" } });
         continue;
       }
       try {
         const peer = kernel.routes.vethPeer(link);
         if (peer === undefined) continue;
         const veth: Veth = { index, name, attachment: { kind: "bridged", bridge, mac: peer.mac } };
-        const pinned = [...(this.#previousRun?.portByAddress ?? [])].flatMap(([ip, port]) => (port === name ? ip : []));
-        for (const address of pinned.length > 0 ? pinned : peer.addresses) add(address, veth);
+        for (const address of peer.addresses) add(address, veth);
       } catch (error) {
         // A pod can make this fail by changing its addresses constantly, which must not affect other pods.
         failures.push(`Failed to read the addresses behind bridge port ${name}: ${messageOf(error)}`);

@@ -1,37 +1,37 @@
 import type { NftConnection } from "@bulrush/nftables";
 import { TABLE_NAME } from "../desired/tables.ts";
-import { layered } from "../render/layer.ts";
-import { endpointChain } from "../render/names.ts";
-import { CHAIN } from "../render/topology.ts";
+import { type BindingRecord, parseBindingRecord } from "../render/binding-record.ts";
 import { POD_SETS } from "../render/workload-match.ts";
+import type { Veth } from "./bindings.ts";
+import type { HostLinks } from "./host-links.ts";
 
-/** The bindings of the agent's previous run, by interface name. */
+/** The state of pod discovery that an earlier run of the agent left in the ruleset. */
 export interface PreviousRun {
-  /** Interfaces that had an endpoint. */
-  readonly bound: ReadonlySet<string>;
-  /** Veths and bridges that were known to carry only pods. */
+  /** By endpoint digest. */
+  readonly bindings: ReadonlyMap<string, BindingRecord>;
+  /** Names of the veths and bridges that were known to carry pods. */
   readonly podInterfaces: ReadonlySet<string>;
-  /** The bridge port of each bridged pod address. */
-  readonly portByAddress: ReadonlyMap<string, string>;
 }
 
-/**
- * Recovers the previous bindings from the ruleset, which lasts exactly as long as the interfaces that it names.
- * Returns `undefined` if the kernel has no ruleset. Throws an NftError if it cannot be read.
- */
+/** Returns `undefined` if the ruleset shows no pod discovery. Throws an NftError if it cannot be read. */
 export function readPreviousRun(nft: NftConnection): PreviousRun | undefined {
-  const ipv4 = nft.readTable("ip", TABLE_NAME);
-  if (ipv4 === undefined) return undefined;
-  const dispatch = layered("filter", CHAIN.fromWorkload);
-  const bound = new Set(ipv4.maps.get(dispatch)?.elements.keys());
-  const portByChain = new Map(
-    [...bound].map((name) => [layered("filter", endpointChain("workload", "egress", name)), name]),
-  );
-  const portByAddress = new Map<string, string>();
-  for (const table of ipv4.sets.has(POD_SETS.bridges) ? [ipv4, nft.readTable("ip6", TABLE_NAME)] : [])
-    for (const [address, verdict] of table?.maps.get(`${dispatch}-bridged`)?.elements ?? []) {
-      const port = "chain" in verdict ? portByChain.get(verdict.chain) : undefined;
-      if (port !== undefined) portByAddress.set(address, port);
-    }
-  return { bound, podInterfaces: ipv4.sets.get(POD_SETS.interfaces)?.elements ?? new Set(), portByAddress };
+  const table = nft.readTable("ip", TABLE_NAME);
+  const interfaces = table?.sets.get(POD_SETS.interfaces);
+  if (table === undefined || interfaces === undefined) return undefined;
+  const records = [...table.chains.values()]
+    .flatMap(({ rules }) => rules)
+    .flatMap(({ comment = "" }) => parseBindingRecord(comment) ?? []);
+  return {
+    bindings: new Map(records.map((record) => [record.digest, record])),
+    podInterfaces: new Set([...interfaces.elements, ...records.map(({ veth }) => veth)]),
+  };
+}
+
+/** Returns the recorded veth, or `undefined` if it no longer exists. */
+export function restoreVeth({ mac, veth: name }: BindingRecord, links: HostLinks): Veth | undefined {
+  const link = links.byName.get(name);
+  if (link === undefined) return undefined;
+  const bridge = links.bridgeOf(link)?.name;
+  const isBridged = bridge !== undefined && mac !== undefined;
+  return { index: link.index, name, attachment: isBridged ? { kind: "bridged", bridge, mac } : { kind: "routed" } };
 }

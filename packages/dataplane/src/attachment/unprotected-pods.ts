@@ -58,7 +58,7 @@ function diagnose(
       };
     case "conflict":
       return {
-        cause: "another pod or interface on this node claims its address",
+        cause: "another pod or interface on this node claims its IP or MAC address",
         remedy:
           "Find the pods with this address (kubectl get pods -A -o wide) and delete the one that should not have it",
       };

@@ -4,6 +4,7 @@ import type { ChainState } from "@bulrush/nftables";
 import type { ToDataplane } from "@bulrush/proto";
 import type { DataplaneConfig } from "../config/dataplane-config.ts";
 import type { DesiredTables } from "../desired/tables.ts";
+import { formatBindingRecord } from "../render/binding-record.ts";
 import { workloadDispatch } from "../render/dispatch.ts";
 import { renderEndpointChain } from "../render/endpoint-chain.ts";
 import { adminDownChain } from "../render/filter-chains.ts";
@@ -109,6 +110,7 @@ export class WorkloadChainsManager implements Manager {
             direction,
             kind: "workload",
             hairpin: hairpinMatch(workload, direction === "egress" ? "out" : "in", family),
+            bindingRecord: formatBindingRecord(workload),
             adminUp: endpoint.state === "active",
             tiers,
             profiles: endpoint.profile_ids,

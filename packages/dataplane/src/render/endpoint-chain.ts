@@ -44,6 +44,8 @@ export interface EndpointChainInput {
   readonly profiles: readonly string[];
   /** For a workload: matches the packets that it sends to itself through a Service. They are always allowed. */
   readonly hairpin?: readonly Statement[] | undefined;
+  /** A comment to store in the chain. See `BindingRecord`. */
+  readonly bindingRecord?: string | undefined;
   /** Jumped to behind what is established, for workloads whose connections are bounded. */
   readonly connectionLimitChain?: string;
   /** Jumped to ahead of policy, for host endpoints. */
@@ -95,6 +97,7 @@ export function renderEndpointChain(input: EndpointChainInput, config: Dataplane
     ...conntrackRules(input, config),
     ...jumpIf(input.connectionLimitChain),
     ...jumpIf(input.failsafeChain),
+    ...(input.bindingRecord === undefined ? [] : [commented(input.bindingRecord, verdict({ kind: "continue" }))]),
     ...toItself(input),
     common(input.layer, config).clearVerdict,
     ...tunnelRules(input, config),

@@ -20,10 +20,11 @@ import {
 import { CHAIN, type Topology } from "./topology.ts";
 import { deny } from "./verdicts.ts";
 import { vxlanUntracked } from "./tunnel-rules.ts";
-import { isNotPodBridge, workloadMatches } from "./workload-match.ts";
+import { FROM_UNCLASSIFIED_VETH, isNotPodBridge, workloadMatches } from "./workload-match.ts";
 import { dhcpRequest } from "./openstack-rules.ts";
 
 const LAYER = "raw";
+const NO_ROUTE_BACK = equals({ kind: "fib", result: "oif", flags: ["saddr", "mark", "iif"] }, 0);
 
 /**
  * raw-PREROUTING: the first look at every packet that comes in, ahead of conntrack. A workload's packet whose source has
@@ -45,10 +46,15 @@ export function rawPreroutingChain(config: DataplaneConfig, topology: Topology, 
       marked(scratch0),
       // The bridge table checks sources per port, and a bridge without an address has no route back.
       ...(topology.podBridges ? [isNotPodBridge("in")] : []),
-      equals({ kind: "fib", result: "oif", flags: ["saddr", "mark", "iif"] }, 0),
+      NO_ROUTE_BACK,
       ...deny(LAYER, config),
     ),
   );
+  // A ptp pod that the agent has not seen yet is recognized only by its address, so it must not use another one.
+  if (topology.discoveredPods)
+    rules.push(
+      commented("Spoofed source on an unknown veth", ...FROM_UNCLASSIFIED_VETH, NO_ROUTE_BACK, ...deny(LAYER, config)),
+    );
   if (topology.hostEndpoints)
     rules.push(
       rule(unmarked(scratch0), jump(layered(LAYER, CHAIN.fromHost))),

@@ -15,6 +15,12 @@ export const POD_SETS = {
   bridges: "cali-pod-bridges",
 } as const;
 
+/** Matches packets from an interface that has the ptp plugin's name prefix and an unknown role. */
+export const FROM_UNCLASSIFIED_VETH: readonly Statement[] = [
+  match(meta("iifname"), "==", { kind: "prefix", prefix: "veth" }),
+  notInSet(meta("iifname"), POD_SETS.classified),
+];
+
 export function interfaceOn(side: PacketSide): Operand {
   return meta(side === "in" ? "iifname" : "oifname");
 }

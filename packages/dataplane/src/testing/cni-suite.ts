@@ -207,7 +207,7 @@ export function cniSuite(plugin: "ptp" | "bridge"): void {
       assert.deepEqual(dataplane.status()?.protection, { workloads: 3, problems: [] });
     });
 
-    void test("deletes the connections of an address that was reused while the agent was stopped", async () => {
+    void test("does not pass them on either if the address is reused while the agent is stopped", async () => {
       const outside = await lab.openDatagrams("ext", "192.168.7.2", 53);
       const first = await lab.openDatagrams("b", "10.65.0.3", 5000);
       first.send("192.168.7.2", 53, "query");
@@ -218,9 +218,30 @@ export function cniSuite(plugin: "ptp" | "bridge"): void {
       await dataplane.stop();
       lab.detach("b");
       lab.attach(plugin, "heir", 3);
-      dataplane = await startCniDataplane(cniPod("heir", 3, "isolated"));
+      dataplane = await startCniDataplane(cniPod("b", 3, "open"));
+      await assertPaths(lab, { closed: [["heir", OUTSIDE]] });
+      await dataplane.send(cniPod("heir", 3, "isolated"));
       (await lab.openDatagrams("heir", "10.65.0.3", 5000)).send("192.168.7.2", 53, "inherited");
       assert.equal(await outside.receive(), "");
+    });
+
+    void test("enforces policy on a pod that is the gateway of a route", async () => {
+      await dataplane.stop();
+      lab.attach(plugin, "vpn", 6);
+      lab.run("ip route add 172.30.0.0/16 via 10.65.0.6");
+      dataplane = await startCniDataplane(cniPod("vpn", 6, "isolated"));
+      await assertPaths(lab, { closed: [["vpn", OUTSIDE]] });
+    });
+
+    void test("drops a spoofed source from a pod that starts while the agent is stopped", async () => {
+      await dataplane.stop();
+      lab.attach(plugin, "early", 7);
+      lab.run("ip -n early addr add 10.65.9.9/32 dev eth0");
+      const outside = await lab.openDatagrams("ext", "192.168.7.2", 54);
+      (await lab.openDatagrams("early", "10.65.9.9", 5000)).send("192.168.7.2", 54, "spoofed");
+      const received = await outside.receive();
+      dataplane = await startCniDataplane();
+      assert.equal(received, "");
     });
 
     void test("reports a macvlan pod as unprotected", async () => {
