@@ -52,3 +52,16 @@ describe("a pod address that appears on a new veth", () => {
     assert.ok(hasPolicy(host, "veth5"));
   });
 });
+
+it("reports a pod that keeps its address long after its veth was deleted", async (context) => {
+  const host = new FakeHost();
+  const dataplane = host.start();
+  context.after(() => dataplane.stop());
+  host.routes.setLink(5, "calia");
+  await host.send(dataplane, POD, IN_SYNC);
+  host.routes.removeLink(5);
+  await host.advance(10_000);
+  assert.equal(host.status?.protection.problems.length, 0);
+  await host.advance(60_000);
+  assert.equal(host.status.protection.problems[0]?.subject, "default/a");
+});

@@ -21,8 +21,8 @@ export interface Veth {
  *                                               ^                                         │ address on a new veth
  *                                               └────────── REUSE_DELAY_MS ── delayed <───┘
  *
- * An endpoint whose addresses change starts again. `conflict` replaces any state without an interface for as long as
- * several endpoints or veths claim one address.
+ * An endpoint is `missing` again if its addresses change or it stays `detached`. `conflict` replaces any state without
+ * an interface for as long as several endpoints or veths claim one address.
  */
 export type Binding =
   | { readonly state: "missing" | "named" | "detached" | "conflict" }

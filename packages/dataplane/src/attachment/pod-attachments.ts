@@ -20,6 +20,8 @@ import { assessPods } from "./unprotected-pods.ts";
 
 /** The kernel sends no event for an address inside a pod or for a loaded module, so both are polled while awaited. */
 const POLL_MS = 500;
+/** A pod that keeps its address this long after losing its interface is not terminating, and may be attached otherwise. */
+const DETACHED_GRACE_MS = 30_000;
 /** Exists only while the br_netfilter module is loaded. */
 const BR_NETFILTER_SYSCTL = "net/bridge/bridge-nf-call-iptables";
 /** With link-local learning, a pod could move a neighbor's MAC address to its own port with one LLDP frame. */
@@ -30,6 +32,8 @@ interface Pod {
   workload: LocalWorkload;
   readonly addresses: readonly string[];
   binding: Binding;
+  /** Monotonic time since which `binding` is `detached`. */
+  detachedAtMs?: number | undefined;
   /** See `BindRequest.mayBeStale`. */
   mayBeStale: boolean;
   /** A veth has had one of its addresses, so they stay closed on unknown interfaces. */
@@ -151,11 +155,12 @@ export class PodAttachments {
     failures.push(...this.#flows.run(kernel.conntrack).failures);
     const states = new Set([...this.#pods.values()].map(({ binding }) => binding.state));
     const awaitsPort = (["missing", "detached", "conflict"] as const).some((state) => states.has(state));
-    this.#dirty =
+    const polls =
       states.has("delayed") ||
       this.#bridgeErrors.size + this.#flows.size > 0 ||
       (awaitsPort && this.#unboundVeths(links).some((link) => links.isBridgedVeth(link)));
-    return this.#dirty ? { failures, pollInMs: POLL_MS } : { failures };
+    this.#dirty = polls || states.has("detached");
+    return this.#dirty ? { failures, pollInMs: polls ? POLL_MS : DETACHED_GRACE_MS } : { failures };
   }
 
   /** Deletes the conntrack entries of released addresses. Call it once the ruleset has closed them. Returns failures. */
@@ -247,13 +252,19 @@ export class PodAttachments {
       const unused = found.filter(({ index }) => !this.#used.has(index));
       const candidates = [certain, unused].find(({ length }) => length > 0) ?? found;
       const mayBeStale = pod.mayBeStale && certain.length === 0;
-      // The delay waits for news from the datastore, so it starts again for as long as none can arrive.
-      const previous: Binding =
-        this.#isInputStale && pod.binding.state === "delayed" ? { state: "detached" } : pod.binding;
+      const previous = this.#ageBinding(pod, nowMs);
       return { pod, addresses: pod.addresses, candidates, mayBeStale, previous };
     });
     for (const [{ pod }, binding] of bindEndpoints(requests, taken, nowMs))
       this.#setBinding(pod, this.#hasDuplicateMac(binding, links) ? { state: "conflict" } : binding, links);
+  }
+
+  /** Applies the passage of time. Both timers wait for the datastore, so they start again while it is unreachable. */
+  #ageBinding(pod: Pod, nowMs: number): Binding {
+    if (pod.binding.state === "delayed" && this.#isInputStale) return { state: "detached" };
+    if (pod.binding.state !== "detached") return pod.binding;
+    if (pod.detachedAtMs === undefined || this.#isInputStale) pod.detachedAtMs = nowMs;
+    return nowMs - pod.detachedAtMs < DETACHED_GRACE_MS ? pod.binding : { state: "missing" };
   }
 
   /** A pod that copied the MAC address of a neighbor or of the bridge would take over its forwarding entry. */
@@ -277,6 +288,7 @@ export class PodAttachments {
   #setBinding(pod: Pod, binding: Binding, links: HostLinks): void {
     const wasBound = pod.binding.state === "bound";
     pod.binding = binding;
+    if (binding.state !== "detached") pod.detachedAtMs = undefined;
     // Kubernetes publishes an address only after the interface exists, so an address without one is left over from an
     // earlier sandbox, for example after a reboot. Other datastores may declare an endpoint ahead of its interface.
     if (binding.state === "detached" || (binding.state === "missing" && this.#options.config.kubernetesDatastore))
