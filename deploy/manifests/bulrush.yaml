@@ -308,7 +308,6 @@ spec:
               memory: 256Mi
           volumeMounts:
             - {name: tls, mountPath: /etc/bulrush/tls, readOnly: true}
-            - {name: tmp, mountPath: /tmp}
       volumes:
         - name: tls
           projected:
@@ -323,8 +322,6 @@ spec:
                   name: typha-ca
                   items:
                     - {key: caBundle, path: ca.crt}
-        - name: tmp
-          emptyDir: {}
 ---
 # Source: bulrush/templates/agent/rbac.yaml
 apiVersion: v1

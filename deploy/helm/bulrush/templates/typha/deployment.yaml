@@ -62,11 +62,9 @@ spec:
             {{- toYaml $typha.resources | nindent 12 }}
           volumeMounts:
             - {name: tls, mountPath: /etc/bulrush/tls, readOnly: true}
-            - {name: tmp, mountPath: /tmp}
+      {{- /* No emptyDir: it would make "kubectl drain" refuse the node without an extra flag. */}}
       volumes:
         {{- include "bulrush.tlsVolume" (list . "typha-certs") | nindent 8 }}
-        - name: tmp
-          emptyDir: {}
 {{- if and $typha.podDisruptionBudget.enabled (or $typha.autoscaler.enabled (ge $replicas 3)) }}
 ---
 apiVersion: policy/v1
