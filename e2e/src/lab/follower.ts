@@ -79,7 +79,9 @@ export class Follower {
     const deadlineMs = performance.now() + timeoutMs;
     for (;;) {
       const differences = this.#differences(wanted);
-      const sequence = this.#client.state().serverSequence;
+      // After a disconnect the client still reports the old server's sequence, which a new server may never reach.
+      const state = this.#client.state();
+      const sequence = state.phase === "streaming" ? state.serverSequence : undefined;
       if (this.#isInSync && differences.length === 0 && sequence !== undefined) return sequence;
       const leftMs = deadlineMs - performance.now();
       if (leftMs <= 0) {
