@@ -1,4 +1,5 @@
 export { type CleanupReporter, cleanKernel } from "./cleanup/clean-kernel.ts";
+export { CNI_NETWORK_NAME } from "./cleanup/host-ports.ts";
 export type { DataplaneConfig, FailsafePort, LogRateLimit, MarkBits } from "./config/dataplane-config.ts";
 export { type ParsedConfig, parseDataplaneConfig, type SettingProblem } from "./config/parse-config.ts";
 export { busiest, readRuleCounters, type RuleCounter } from "./counters/rule-counters.ts";

@@ -3,6 +3,7 @@ import { join, parse } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { messageOf } from "@bulrush/base";
 import type { PodNetwork } from "@bulrush/calc";
+import { CNI_NETWORK_NAME } from "@bulrush/dataplane";
 import { isObject } from "@bulrush/model";
 import { ensureFile, ignoreMissing, readText, removeFiles } from "./files.ts";
 import { GATE_PLUGIN } from "./gate.ts";
@@ -28,7 +29,7 @@ export function writeNetworkConfig(confDir: string, networks: readonly PodNetwor
   return activate(confDir, NETWORK_CONFIG, {
     // Plugins that were already on the host may predate version 1.0.0.
     cniVersion: "0.4.0",
-    name: "bulrush",
+    name: CNI_NETWORK_NAME,
     plugins: [
       { type: "ptp", mtu, ipam: ipamConfig(networks) },
       { type: GATE_PLUGIN },

@@ -16,6 +16,7 @@ import { hasOwnProtocol, isWorkloadInterface } from "../route/route-ownership.ts
 import { PERMANENT } from "../route/static-neighbours.ts";
 import { IPIP_DEVICE } from "../tunnel/ipip-device.ts";
 import { VXLAN_DEVICE } from "../tunnel/vxlan-device.ts";
+import { planHostPortRemoval } from "./host-ports.ts";
 
 /** Receives the outcome for each item, described as in "device vxlan.calico". */
 export interface CleanupReporter {
@@ -74,6 +75,13 @@ export function cleanKernel(config: DataplaneConfig, reporter: CleanupReporter):
           if (failure !== undefined) throw failure.error;
         });
     });
+  step("hostPort rules", openNftConnection, (nft) => {
+    for (const family of ["ip", "ip6"] as const) {
+      const nat = nft.readTable(family, "nat");
+      const removal = nat && planHostPortRemoval(nat);
+      if (removal?.isEmpty === false) remove(`hostPort rules in table ${family} nat`, () => nft.run(removal));
+    }
+  });
   // Tables go last because they filter the tunnel ports, and in one transaction because they depend on each other's marks.
   step("nftables tables", openNftConnection, (nft) => {
     const tables = nft.tables().filter(({ name }) => isOwnTable(name));
