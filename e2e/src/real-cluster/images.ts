@@ -32,6 +32,8 @@ const AGNHOST_IMAGE = "registry.k8s.io/e2e-test-images/agnhost:2.63.0";
 const DOCKERFILE = join(REPOSITORY, "deploy/docker/Dockerfile");
 const CA_BUNDLE = "/etc/ssl/certs/ca-certificates.crt";
 const KEPT_IMAGE_STORES = 3;
+/** A build adds about 15 intermediate images. Above this number the layer cache starts over. */
+const MAX_CACHED_LAYERS = 300;
 
 const run = execa({ timeout: 30 * 60_000, stdin: "ignore" });
 /** Command prefix that keeps mounts private and ends all descendants together with this process. */
@@ -157,7 +159,9 @@ async function unpack(builder: string, cwd: string, images: Record<string, strin
   await run({ cwd, env })`${CONTAINED} sh -ec ${script}`;
 }
 
-function pruneImageStores(): void {
+async function pruneCaches(builder: string): Promise<void> {
+  const layers = (await buildah(builder, "images", "--all", "--quiet")).split("\n");
+  if (layers.length > MAX_CACHED_LAYERS) await buildah(builder, "rmi", "--prune");
   const newestFirst = globSync(join(CACHE, "images-*")).toSorted((a, b) => statSync(b).mtimeMs - statSync(a).mtimeMs);
   for (const store of newestFirst.slice(KEPT_IMAGE_STORES)) rmSync(store, { recursive: true });
 }
@@ -182,7 +186,7 @@ export async function buildImageStore(): Promise<string> {
       }
       await unpack(builder, directory, images);
       rmSync(context, { recursive: true });
-      pruneImageStores();
+      await pruneCaches(builder);
     }),
   );
   return join(store, "containerd");

@@ -99,7 +99,7 @@ export async function rebootUnderTraffic(cluster: Cluster, count: number): Promi
 
 /** Lists a node's kernel objects and files. The kubelet creates the empty hostPath directories, so they do not count. */
 const NODE_INVENTORY = `
-  nft list tables; ip -brief link
+  nft list tables; iptables-save; ip6tables-save; ip -brief link
   for family in -4 -6; do ip -N $family route show table all; ip -N $family rule; done
   shopt -s nullglob
   find /etc/cni /opt/cni /{run,var/lib,var/log}/{calico,bulrush}* ! -type d`;
