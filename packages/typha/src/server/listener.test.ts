@@ -5,6 +5,7 @@ import { connect, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
+import { setInterval } from "node:timers/promises";
 import { connect as tlsConnect, type TLSSocket } from "node:tls";
 import { ManualClock, systemClock } from "@bulrush/base";
 import { testRandom } from "@bulrush/base/testing";
@@ -282,9 +283,12 @@ test("SyncListener takes new certificates for new connections, and keeps the old
   for (const name of ["server.key", "server.crt", "ca.crt"]) copyFileSync(certificateFile(name), file(name));
   const clock = new ManualClock(Date.now());
   const { port, cache, logger, listener, metrics } = await serve({ commonName: "typha-client" }, NO_PINGS, clock, file);
-  const look = async (done: () => boolean): Promise<void> => {
-    await clock.advance(10_000);
-    while (!done()) await new Promise((resolve) => setImmediate(resolve));
+  // The reloader sets its next timer only after a real file read, so time has to keep advancing.
+  const reloadUntil = async (done: () => boolean): Promise<void> => {
+    for await (const _ of setInterval(10, undefined, { signal: t.signal })) {
+      if (done()) return;
+      await clock.advance(10_000);
+    }
   };
   const said = (text: string) => (): boolean => logger.records.some(({ message }) => message.startsWith(text));
   const old = dial(port, clientTls("client-cn"), testHello("old"));
@@ -293,7 +297,7 @@ test("SyncListener takes new certificates for new connections, and keeps the old
 
   copyFileSync(certificateFile("client-both.key"), file("server.key"));
   copyFileSync(certificateFile("client-both.crt"), file("server.crt"));
-  await look(said("New certificates are served"));
+  await reloadUntil(said("New certificates are served"));
   assert.notEqual(await shownName(port), before);
   cache.publish({ updates: [settingUpdate("x=1@1")], nowMs: 1 });
   await old.next("delta");
@@ -301,9 +305,7 @@ test("SyncListener takes new certificates for new connections, and keeps the old
   // A key without its certificate: half a change at the first look, a mistake at the second.
   const served = await shownName(port);
   copyFileSync(certificateFile("client-cn.key"), file("server.key"));
-  let reads = 0;
-  await look(() => reads++ > 500);
-  await look(said("New certificates are not fit"));
+  await reloadUntil(said("New certificates are not fit"));
   assert.match(
     listener.certificateProblem() ?? "",
     /key in .*server\.key is not that of the certificate in .*server\.crt/,
@@ -312,17 +314,16 @@ test("SyncListener takes new certificates for new connections, and keeps the old
 
   copyFileSync(certificateFile("client-expired.key"), file("server.key"));
   copyFileSync(certificateFile("client-expired.crt"), file("server.crt"));
-  reads = 0;
-  while (!/expired at/.test(listener.certificateProblem() ?? "")) await look(() => reads++ > 5);
+  await reloadUntil(() => /expired at/.test(listener.certificateProblem() ?? ""));
   assert.equal(await shownName(port), served);
 
   // Nothing that can be parsed, in the CA's file; then all is good again.
   copyFileSync(certificateFile("server.key"), file("server.key"));
   copyFileSync(certificateFile("server.crt"), file("server.crt"));
   writeFileSync(file("ca.crt"), "nothing");
-  while (!/ca\.crt holds nothing/.test(listener.certificateProblem() ?? "")) await look(() => reads++ > 5);
+  await reloadUntil(() => /ca\.crt holds nothing/.test(listener.certificateProblem() ?? ""));
   copyFileSync(certificateFile("ca.crt"), file("ca.crt"));
-  while (listener.certificateProblem() !== undefined) await look(() => reads++ > 5);
+  await reloadUntil(() => listener.certificateProblem() === undefined);
   assert.equal(await shownName(port), before);
   const text = await metrics.text();
   assert.match(text, /bulrush_typha_certificate_reloads\{result="reloaded"\} 2/);
