@@ -397,10 +397,7 @@ test("a stream that lived makes the delays short again", async (t) => {
 });
 
 test("a client goes on when nobody listens, and finds the server that comes", async (t) => {
-  const gone = await ScriptedServer.start();
-  const { address } = gone;
-  await gone.close();
-  const servers: (typeof address)[] = [address];
+  const servers = [{ host: "127.0.0.1", port: 1 }];
   const fixture = startClient([], { servers: () => Promise.resolve(servers) });
   const { client } = fixture;
   t.after(() => client.stop());

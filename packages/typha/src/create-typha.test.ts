@@ -4,6 +4,7 @@ import { get } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
+import { setTimeout } from "node:timers/promises";
 import { systemClock } from "@bulrush/base";
 import { testRandom } from "@bulrush/base/testing";
 import { DatastoreError, openDatastore } from "@bulrush/datastore";
@@ -93,7 +94,8 @@ test("createTypha() serves a directory over mutual TLS, tells what happens, and 
   await client.when((message) => message.type === "status" && message.status === "in-sync");
   const paths = client.messages.flatMap((message) => ("kvs" in message ? message.kvs.map((kv) => kv.path) : []));
   assert.ok(paths.includes("/calico/v1/policy/GlobalNetworkPolicy//first"), paths.join());
-  assert.ok(health.summary().ready, health.summary().text);
+  // Readiness also needs the other three streams, which sync independently.
+  while (!health.summary().ready) await setTimeout(5, undefined, { signal: t.signal });
 
   writeFileSync(join(directory, "b.yaml"), POLICY("second", 2));
   const delta = await client.when(

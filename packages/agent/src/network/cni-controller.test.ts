@@ -60,7 +60,7 @@ describe("CNI files", { timeout: 120_000 }, () => {
   async function until(condition: () => boolean): Promise<void> {
     const deadline = AbortSignal.timeout(30_000);
     while (!condition()) {
-      clock.advance(1000);
+      await clock.advance(1000);
       await setTimeout(5, undefined, { signal: deadline });
     }
   }

@@ -45,12 +45,14 @@ test("serveHealth() asks no resolver what localhost is", async (t) => {
 });
 
 test("serveHealth() tries again every second and says so once, when the port is taken", async () => {
+  // Parallel tests bind 127.0.0.1 and could take the port once it is released.
+  const host = "127.83.12.8";
   const blocker = createServer();
-  await new Promise<void>((resolve) => blocker.listen(0, "127.0.0.1", resolve));
+  await new Promise<void>((resolve) => blocker.listen(0, host, resolve));
   const { port } = blocker.address() as { port: number };
   const clock = new ManualClock();
   const logger = memoryLogger();
-  const server = serveHealth({ health: new HealthAggregator(clock), host: "127.0.0.1", port, clock, logger });
+  const server = serveHealth({ health: new HealthAggregator(clock), host, port, clock, logger });
   const failed = async (): Promise<void> => {
     while (clock.pending === 0) await new Promise((resolve) => setImmediate(resolve));
   };

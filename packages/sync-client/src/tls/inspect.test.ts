@@ -132,12 +132,8 @@ test("inspectServer() tells that the server does not take our certificate, and w
   );
 });
 
-test("inspectServer() says that nobody answers", async (t) => {
-  const { server, findings } = await inspect(t, ours.issue({ commonName: "typha-server" }), {}, 1);
-  await findings;
-  const { address } = server;
-  await server.close();
-  t.after(() => Promise.resolve());
+test("inspectServer() says that nobody answers", async () => {
+  const address = { host: "127.0.0.1", port: 1 };
   const tls = { ca: ours.ca, cert: client.cert, key: client.key, serverCN: "x" };
   const gone = await inspectServer({ address, tls, clock: systemClock({ keepAlive: true }) });
   assert.match(wrong(gone).join("\n"), /^server TLS handshake: 127.*ECONNREFUSED/);

@@ -75,8 +75,8 @@ function startDaemon(
         TYPHA_HEALTHPORT: "0",
         TYPHA_PROMETHEUSMETRICSENABLED: "true",
         TYPHA_PROMETHEUSMETRICSPORT: "0",
-        // Below the ports that a kernel gives to those who want any; 0 would be 5473.
-        TYPHA_SERVERPORT: String(randomInt(10_000, 30_000)),
+        // Below the ephemeral ports and the range of freePorts() in e2e; 0 would mean 5473.
+        TYPHA_SERVERPORT: String(randomInt(11_000, 20_000)),
         TYPHA_ADMINPORT: "0",
         TYPHA_LOGFILEPATH: "none",
         ...env(directory),
@@ -131,7 +131,8 @@ test("bulrush-typha says goodbye to its clients on SIGTERM and ends with 0", asy
   const daemon = startDaemon(t, "ShutdownTimeoutSecs = 0.2\n");
   const client = dial(await daemon.port("sync"), undefined, testHello("node-1"));
   await client.when((message) => message.type === "status" && message.status === "in-sync");
-  assert.equal((await fetchText(await daemon.port("health"), "/readiness")).code, 200);
+  // Readiness also needs the other three streams, which sync independently.
+  while ((await fetchText(await daemon.port("health"), "/readiness")).code !== 200) t.signal.throwIfAborted();
   assert.match((await fetchText(await daemon.port("metrics"), "/metrics")).text, /^typha_connections_accepted 1$/m);
   const ended = once(daemon.child, "exit");
   daemon.child.kill("SIGTERM");

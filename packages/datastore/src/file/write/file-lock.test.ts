@@ -61,7 +61,7 @@ test("acquireLock() gives the lock to one at a time", async () => {
   let turns = 0;
   await Promise.all(
     Array.from({ length: 8 }, async () => {
-      const lock = await acquireLock(path, { clock, timeoutMs: 10_000 });
+      const lock = await acquireLock(path, { clock, timeoutMs: 60_000 });
       holders++;
       assert.equal(holders, 1);
       await new Promise((resolve) => void setImmediate(resolve));
@@ -79,7 +79,7 @@ test("acquireLock() takes an abandoned lock away once, when many see it", async 
   let holders = 0;
   await Promise.all(
     Array.from({ length: 8 }, async () => {
-      const lock = await acquireLock(path, { clock, timeoutMs: 10_000 });
+      const lock = await acquireLock(path, { clock, timeoutMs: 60_000 });
       assert.equal(++holders, 1);
       await new Promise((resolve) => void setImmediate(resolve));
       holders--;

@@ -247,12 +247,15 @@ test("list() gives up a server that does not answer, or stops in the middle, and
   for (const fault of [silent, half]) {
     server.faults.splice(0, server.faults.length, faultOn(TIERS, fault));
     const before = asked(server.requests, TIERS).length;
-    const failing = codeOf(listAll(driver, "Tier"));
+    let ended = false;
+    const failing = codeOf(listAll(driver, "Tier")).finally(() => (ended = true));
     await until("it is asked", () => asked(server.requests, TIERS).length > before);
     const next = listAll(driver, "IPPool");
-    // The answer has begun by then; its silence is counted from there.
-    for (let i = 0; i < 20; i++) await clock.advance(10_000);
+    // Advancing further would time out the next list while its request is in flight.
+    for (let i = 0; i < 20 && !ended; i++) await clock.advance(10_000);
     assert.equal(await failing, "DATASTORE_TIMEOUT");
+    // Ends the backoff after the failure.
+    await clock.advance(10_000);
     await next;
   }
 });
