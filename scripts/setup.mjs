@@ -15,6 +15,7 @@ const BINS = ["node", "pnpm", "tsc", "oxlint", "biome", "knip", "bulrush-typha",
 /** Programs that the tests call, with the Debian package of each. */
 const PROGRAMS = {
   "/usr/lib/cni/bridge": "containernetworking-plugins",
+  busybox: "busybox",
   ethtool: "ethtool",
   ip: "iproute2",
   iptables: "iptables",
