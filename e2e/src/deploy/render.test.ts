@@ -1,4 +1,4 @@
-/** What Helm renders from the chart, checked against the programs' own settings. */
+/** Checks the rendered chart against the programs' own settings. */
 import assert from "node:assert/strict";
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";

@@ -2,7 +2,7 @@ import type { Cluster, CniPlugin } from "./cluster.ts";
 import { DEADLINE_SECONDS } from "./eventually.ts";
 import { followGuide } from "./guide.ts";
 
-/** Who provides the pod network: an existing CNI plugin, or Bulrush with `networking.enabled`. */
+/** The pod network provider: an existing CNI plugin, or Bulrush with `networking.enabled`. */
 export type Network = CniPlugin | "bulrush";
 
 export const NETWORKS: readonly Network[] = ["ptp", "bridge", "bulrush"];

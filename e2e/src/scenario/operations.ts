@@ -54,7 +54,7 @@ class Operator {
     await world.write([...guardedWorld(), NOBODY]);
     const waited = await this.#view.ctl(["wait", "-f", file, "--nodes", NODES.join(",")]);
     if (waited.code !== 0) throw new Error(`wait: ${waited.code}\n${waited.out}${waited.err}`);
-    checkTraffic(this.#traffic.report(), "Until the policy was in force", Number.POSITIVE_INFINITY);
+    checkTraffic(this.#traffic.report(), "Until the policy was applied", Number.POSITIVE_INFINITY);
     // What was made before and not taken yet by the listeners is taken first.
     await this.#tried();
     this.#traffic.reset();

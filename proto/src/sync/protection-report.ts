@@ -8,7 +8,7 @@ export interface ReportedProblem {
   readonly remedy: string;
 }
 
-/** What an agent tells the server about the protection of its node. */
+/** A node's protection status, which its agent sends with each ack. */
 export interface ProtectionReport {
   /** Number of running local pods, protected or not. */
   readonly workloads: number;

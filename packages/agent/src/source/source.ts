@@ -34,7 +34,7 @@ export interface Source {
   stop(): Promise<void>;
   /** What was handed over up to this place is in the kernel. */
   ack(sequence: number): void;
-  /** Tells Typha whether the node is protected. Absent for sources that have nobody to tell. */
+  /** Reports the node's protection status to Typha. Absent if the source reads the datastore directly. */
   reportProtection?(report: ProtectionReport): void;
   /** Cheap: read for each page of metrics. */
   report(): SourceReport;

@@ -61,7 +61,7 @@ test("wait returns when the agents have it in force, and not before", async (t) 
   typha.write("a.json", manifest);
   const { code, out, err } = await waiting;
   assert.equal(code, 0, err);
-  assert.match(out, /^\d+ keys are in force on 1 node; 0 pods protected\n$/);
+  assert.match(out, /^\d+ keys are applied on 1 node; 0 pods protected\n$/);
 });
 
 test("wait says what and who is missing when the time is over", async (t) => {
@@ -77,7 +77,7 @@ test("wait says what and who is missing when the time is over", async (t) => {
   const argv = ["wait", "-f", typha.directory, "--admin", typha.admin, "--timeout", "0"];
   const deaf = await untilGood(argv, ({ err }) => err.includes("node-deaf"));
   assert.equal(deaf.code, 1);
-  assert.match(deaf.err, /Not in force after 0 s:\n {2}Not yet applied on node-deaf\n$/);
+  assert.match(deaf.err, /Timed out after 0 s:\n {2}Not yet applied on node-deaf\n$/);
 });
 
 test("wait counts resources that agents get as they are stored, by what the manifest says of them", async (t) => {
@@ -108,7 +108,7 @@ test("wait needs an agent for every Node but Windows nodes, on any Typha", { tim
   one.join("node-a");
   two.join("node-b");
   const argv = ["wait", "-f", one.directory, "--admin", one.admin];
-  assert.match((await runCli([...argv, "--admin", two.admin])).out, /in force on 2 nodes/);
+  assert.match((await runCli([...argv, "--admin", two.admin])).out, /applied on 2 nodes/);
   const { code, err } = await runCli([...argv, "--timeout", "0"]);
   assert.equal(code, 1);
   assert.match(err, /No agent is connected from node-b\. /);

@@ -84,12 +84,12 @@ async function runWait(args: Arguments, io: CommandIo): Promise<number> {
     reachedMs = clock.monotonicMs();
     const { obstacles, summary } = rolloutStatus(typhas, nodes);
     if (obstacles.length === 0) {
-      await io.out.write(`${kvs.length} keys are in force on ${summary}\n`);
+      await io.out.write(`${kvs.length} keys are applied on ${summary}\n`);
       return 0;
     }
     if (reachedMs >= startMs + timeoutMs) {
       const lines = obstacles.map((line) => `  ${line}\n`).join("");
-      await io.err.write(`${io.err.style("red", "error:")} Not in force after ${timeoutMs / 1000} s:\n${lines}`);
+      await io.err.write(`${io.err.style("red", "error:")} Timed out after ${timeoutMs / 1000} s:\n${lines}`);
       return 1;
     }
     if (reachedMs < progressMs + PROGRESS_MS) continue;

@@ -46,7 +46,7 @@ function reasonOf(error: unknown): string {
 /** One observation of work in progress. */
 export interface Progress {
   readonly summary: string;
-  /** What is not finished, one line each. Empty on success. */
+  /** Pending conditions, one per line. Empty on success. */
   readonly pending: readonly string[];
   /** True if waiting longer cannot help. */
   readonly final?: boolean;

@@ -108,7 +108,7 @@ export function loadConfig<C extends object>(table: ConfigTable<C>, options: Loa
     if (result.ok) {
       values[name] = result.value;
       origins.set(name, { source, text: shown });
-      // Turning off a feature that does not exist, or a value that nobody chose, needs no attention.
+      // An unsupported setting needs no warning if it is disabled or was not set by the user.
       const isRequested = setting.text !== parameter.filledIn && !/^(?:none|false|off|disabled)$/i.test(setting.text);
       if (parameter.noEffect !== undefined && isRequested)
         warnings.push({
