@@ -2,9 +2,9 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { openRouteConnection, type RouteConnection } from "@bulrush/netlink";
-import { Interfaces } from "../src/manager/interfaces.ts";
-import type { RouteTarget } from "../src/route/route-class.ts";
-import { RouteTable } from "../src/route/route-table.ts";
+import { Interfaces } from "../src/kernel/interfaces.ts";
+import type { RouteTarget } from "../src/features/routes/route-class.ts";
+import { RouteTable } from "../src/features/routes/route-table.ts";
 import { type BenchOptions, digits, median, spent } from "./row.ts";
 import { runTool } from "./tool.ts";
 

@@ -7,15 +7,15 @@ import {
   type RouteOperation,
 } from "@bulrush/netlink";
 import { openNftConnection, Transaction } from "@bulrush/nftables";
-import { POD_BRIDGE_OPTIONS } from "../attachment/pod-attachments.ts";
+import { POD_BRIDGE_OPTIONS } from "../features/pod-discovery/pod-attachments.ts";
 import type { DataplaneConfig } from "../config/dataplane-config.ts";
-import { isOwnTable } from "../desired/tables.ts";
-import { planBandwidth, QUEUE_DEVICE_PREFIX, queueDeviceOf } from "../qos/bandwidth-plan.ts";
-import { OWN_PROTOCOL } from "../route/own-protocol.ts";
-import { hasOwnProtocol, isWorkloadInterface } from "../route/route-ownership.ts";
-import { PERMANENT } from "../route/static-neighbours.ts";
-import { IPIP_DEVICE } from "../tunnel/ipip-device.ts";
-import { VXLAN_DEVICE } from "../tunnel/vxlan-device.ts";
+import { isOwnTable } from "../kernel/nftables/tables.ts";
+import { planBandwidth, QUEUE_DEVICE_PREFIX, queueDeviceOf } from "../features/qos/bandwidth-plan.ts";
+import { OWN_PROTOCOL } from "../features/routes/own-protocol.ts";
+import { hasOwnProtocol, isWorkloadInterface } from "../features/routes/route-ownership.ts";
+import { PERMANENT } from "../features/routes/static-neighbors.ts";
+import { IPIP_DEVICE } from "../features/overlay/ipip-device.ts";
+import { VXLAN_DEVICE } from "../features/overlay/vxlan-device.ts";
 import { planHostPortRemoval } from "./host-ports.ts";
 
 /** Receives the outcome for each item, described as in "device vxlan.calico". */

@@ -1,6 +1,6 @@
 import { parseAddress, parseCidr } from "@bulrush/ip";
 import type { ToDataplane } from "@bulrush/proto";
-import { policyWord } from "../render/names.ts";
+import { policyWord } from "../features/policy/render/names.ts";
 import { readableHostEndpoint, readableWorkload } from "./readable-endpoint.ts";
 import { readableHost } from "./readable-host.ts";
 import { readableRules } from "./readable-rule.ts";

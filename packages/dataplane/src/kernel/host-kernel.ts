@@ -8,8 +8,8 @@ import {
   openWireguard,
 } from "@bulrush/netlink";
 import { openFirewallReader, openNftConnection, openNftWatch } from "@bulrush/nftables";
-import { hostFiles } from "../file/host-files.ts";
-import { newWireguardKey } from "../wireguard/new-wireguard-key.ts";
+import { hostFiles } from "./host-files.ts";
+import { newWireguardKey } from "./wireguard-key.ts";
 import type { Kernel } from "./kernel.ts";
 import { procSysctls } from "./proc-sysctls.ts";
 import { virtualDevices } from "./virtual-devices.ts";

@@ -10,7 +10,7 @@ import type {
   RouteMonitorOptions,
   WireguardConnection,
 } from "@bulrush/netlink";
-import type { HostFiles } from "../file/host-files.ts";
+import type { HostFiles } from "./host-files.ts";
 import type { FirewallReader, NftConnection, NftWatch, NftWatchOptions } from "@bulrush/nftables";
 
 /** What the dataplane needs of the rtnetlink connection. */

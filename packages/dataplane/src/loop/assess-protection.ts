@@ -1,6 +1,6 @@
-import type { Interfaces } from "../manager/interfaces.ts";
-import type { Protection } from "../protection/protection.ts";
-import { proxyModeProblems } from "../protection/proxy-mode.ts";
+import type { Interfaces } from "../kernel/interfaces.ts";
+import type { Protection } from "../api/protection.ts";
+import { proxyModeProblems } from "../features/protection/proxy-mode.ts";
 import type { Running } from "./running.ts";
 
 /** Collects protection problems from every source. Runs at the end of each apply, so sources must be cheap. */

@@ -1,27 +1,27 @@
 import type { Clock } from "@bulrush/base";
 import type { ToDataplane } from "@bulrush/proto";
-import { PodAttachments } from "../attachment/pod-attachments.ts";
+import { PodAttachments } from "../features/pod-discovery/pod-attachments.ts";
 import type { DataplaneConfig } from "../config/dataplane-config.ts";
-import { BgpPeerAddresses } from "../endpoint/bgp-peer-addresses.ts";
-import { EndpointStatuses } from "../endpoint/endpoint-statuses.ts";
-import { StatusFiles } from "../endpoint/status-files.ts";
-import { IpipDevice } from "../tunnel/ipip-device.ts";
-import { MtuFile } from "../tunnel/mtu-file.ts";
-import { HostSysctls } from "../endpoint/host-sysctls.ts";
-import { InterfaceSysctls } from "../endpoint/interface-sysctls.ts";
-import type { Interfaces } from "../manager/interfaces.ts";
-import type { Manager } from "../manager/manager.ts";
-import { RulesetManagers } from "../manager/ruleset-managers.ts";
-import { FlowtableDevices } from "../offload/flowtable-devices.ts";
-import { TunnelCheck } from "../protection/tunnel-check.ts";
-import { BandwidthManager } from "../qos/bandwidth-manager.ts";
-import type { DeviceWork } from "../device/device-work.ts";
-import type { FromDataplane } from "../status.ts";
-import { WireguardDeviceManager } from "../wireguard/wireguard-device.ts";
-import { LocalReachability } from "../reachability/local-reachability.ts";
-import { WorkloadEndpoints } from "../manager/workload-endpoints.ts";
-import { LiveMigrations } from "../route/live-migrations.ts";
-import { RoutesManager } from "../route/routes-manager.ts";
+import { BgpPeerAddresses } from "../features/routes/bgp-peer-addresses.ts";
+import { EndpointStatuses } from "../features/endpoint-status/endpoint-statuses.ts";
+import { StatusFiles } from "../features/endpoint-status/status-files.ts";
+import { IpipDevice } from "../features/overlay/ipip-device.ts";
+import { MtuFile } from "../features/overlay/mtu-file.ts";
+import { HostSysctls } from "../features/sysctls/host-sysctls.ts";
+import { InterfaceSysctls } from "../features/sysctls/interface-sysctls.ts";
+import type { Interfaces } from "../kernel/interfaces.ts";
+import type { Manager } from "../features/policy/managers/manager.ts";
+import { RulesetManagers } from "../features/policy/managers/ruleset-managers.ts";
+import { FlowtableDevices } from "../features/flow-offload/flowtable-devices.ts";
+import { TunnelCheck } from "../features/protection/tunnel-check.ts";
+import { BandwidthManager } from "../features/qos/bandwidth-manager.ts";
+import type { DeviceWork } from "../features/reconciler.ts";
+import type { FromDataplane } from "../api/status.ts";
+import { WireguardDeviceManager } from "../features/wireguard/wireguard-device.ts";
+import { LocalReachability } from "../features/reachability/local-reachability.ts";
+import { WorkloadEndpoints } from "../features/workload-endpoints.ts";
+import { LiveMigrations } from "../features/routes/live-migrations.ts";
+import { RoutesManager } from "../features/routes/routes-manager.ts";
 
 /** Everything that is wanted of one host's kernel, worked out from messages and interfaces. */
 export interface HostState extends Manager {

@@ -1,5 +1,5 @@
-import type { DriftReport } from "../drift/drift-report.ts";
-import { inspectKernel } from "../drift/inspect-kernel.ts";
+import type { DriftReport } from "../api/drift-report.ts";
+import { inspectKernel } from "./inspect-kernel.ts";
 import type { Kernel } from "../kernel/kernel.ts";
 import type { Running } from "./running.ts";
 

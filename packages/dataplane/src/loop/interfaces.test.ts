@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { beforeEach, describe, it } from "node:test";
-import type { DataplaneHandle } from "../handle.ts";
+import type { DataplaneHandle } from "../api/handle.ts";
 import { FakeHost } from "../testing/fake-host.ts";
 import { IN_SYNC, workload, workloadRemove } from "../testing/messages.ts";
 import { POD, POLICY, PROFILE, SET, WORLD, refusal, smallHost } from "../testing/small-world.ts";

@@ -1,15 +1,15 @@
 import type { ToDataplane } from "@bulrush/proto";
 import type { DataplaneConfig } from "../config/dataplane-config.ts";
-import type { DriftReport } from "../drift/drift-report.ts";
-import type { DriftWatch } from "../drift/drift-watch.ts";
-import type { FlowLog } from "../flow-log/flow-log.ts";
-import type { KernelSupport } from "../input/kernel-support.ts";
-import type { InterfaceMonitor } from "../interface/interface-monitor.ts";
-import type { LeftoverCleaner } from "../leftover/leftover-cleaner.ts";
-import type { ForwardingCheck } from "../protection/forwarding-check.ts";
-import type { FlowRecheck } from "../recheck/flow-recheck.ts";
+import type { DriftReport } from "../api/drift-report.ts";
+import type { DriftWatch } from "../kernel/nftables/drift-watch.ts";
+import type { FlowLog } from "../features/flow-log/flow-log.ts";
+import type { KernelSupport } from "../features/policy/kernel-support.ts";
+import type { InterfaceMonitor } from "../kernel/interface-monitor.ts";
+import type { LeftoverCleaner } from "../features/iptables-cleanup/iptables-cleanup.ts";
+import type { ForwardingCheck } from "../features/protection/forwarding-check.ts";
+import type { FlowRecheck } from "../features/flow-recheck/flow-recheck.ts";
 import type { HostState } from "./host-state.ts";
-import type { RulesetProgrammer } from "./ruleset-programmer.ts";
+import type { RulesetProgrammer } from "../kernel/nftables/ruleset-programmer.ts";
 
 /** What waits in the loop's queue. */
 export type Item =

@@ -1,4 +1,4 @@
-import type { DataplaneStatus } from "../status.ts";
+import type { DataplaneStatus } from "../api/status.ts";
 import type { Running } from "./running.ts";
 
 type Counters = DataplaneStatus["counters"];

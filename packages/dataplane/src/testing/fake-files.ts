@@ -1,4 +1,4 @@
-import type { HostFiles } from "../file/host-files.ts";
+import type { HostFiles } from "../kernel/host-files.ts";
 
 /** Files in memory. */
 export class FakeFiles implements HostFiles {

@@ -9,12 +9,12 @@ import {
 } from "@bulrush/nftables";
 import { FakeWireguard } from "@bulrush/netlink/testing";
 import type { ToDataplane } from "@bulrush/proto";
-import type { FlowBatch } from "../flow-log/flow-record.ts";
-import type { DataplaneHandle, InspectableDataplane } from "../handle.ts";
+import type { FlowBatch } from "../api/flow-record.ts";
+import type { DataplaneHandle, InspectableDataplane } from "../api/handle.ts";
 import type { Kernel } from "../kernel/kernel.ts";
 import { createDataplane } from "../loop/dataplane.ts";
-import { renderRuleset } from "../render/render-ruleset.ts";
-import type { DataplaneStatus, FromDataplane } from "../status.ts";
+import { renderRuleset } from "../features/policy/render-ruleset.ts";
+import type { DataplaneStatus, FromDataplane } from "../api/status.ts";
 import { FakeFiles } from "./fake-files.ts";
 import { FakeFlows } from "./fake-flows.ts";
 import { FakeNeighbours } from "./fake-neighbours.ts";

@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { systemClock } from "@bulrush/base";
 import { testRandom } from "@bulrush/base/testing";
 import type { ToDataplane } from "@bulrush/proto";
-import type { FlowRecord } from "../flow-log/flow-record.ts";
-import type { DataplaneHandle } from "../handle.ts";
+import type { FlowRecord } from "../api/flow-record.ts";
+import type { DataplaneHandle } from "../api/handle.ts";
 import { openHostKernel } from "../kernel/host-kernel.ts";
 import type { Kernel } from "../kernel/kernel.ts";
 import { createDataplane } from "../loop/dataplane.ts";
-import type { DataplaneStatus } from "../status.ts";
+import type { DataplaneStatus } from "../api/status.ts";
 
 /** A dataplane on the kernel of the test's own namespace, in the test's thread. */
 export interface KernelDataplane {

@@ -2,7 +2,7 @@ import { assert } from "@bulrush/base";
 import { formatRule, formatRuleset, type TableState } from "@bulrush/nftables";
 import type { ToDataplane } from "@bulrush/proto";
 import { overlay } from "../config/overlay.ts";
-import { renderRuleset } from "../render/render-ruleset.ts";
+import { renderRuleset } from "../features/policy/render-ruleset.ts";
 import { parseMessage } from "./transcript-message.ts";
 
 /**

@@ -1,8 +1,8 @@
 import type { ToDataplane } from "@bulrush/proto";
-import type { DriftReport } from "../drift/drift-report.ts";
-import type { FlowBatch } from "../flow-log/flow-record.ts";
-import type { DataplaneWorkerOptions } from "../handle.ts";
-import type { DataplaneStatus, FromDataplane } from "../status.ts";
+import type { DriftReport } from "../api/drift-report.ts";
+import type { FlowBatch } from "../api/flow-record.ts";
+import type { DataplaneWorkerOptions } from "../api/handle.ts";
+import type { DataplaneStatus, FromDataplane } from "../api/status.ts";
 
 /** From the main thread to the worker. `batch` and `question` count up from 0. */
 export type ToWorker =

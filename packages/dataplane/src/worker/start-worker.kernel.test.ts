@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 import { kernelTests } from "@bulrush/netlink/testing";
 import { openNftConnection } from "@bulrush/nftables";
-import type { DataplaneHandle, DataplaneWorkerOptions } from "../handle.ts";
-import type { DataplaneStatus, FromDataplane } from "../status.ts";
+import type { DataplaneHandle, DataplaneWorkerOptions } from "../api/handle.ts";
+import type { DataplaneStatus, FromDataplane } from "../api/status.ts";
 import { IN_SYNC, ipSetDelta, policy, policyId, rule, tier, workload } from "../testing/messages.ts";
 import { startDataplaneWorker } from "./start-worker.ts";
 

@@ -1,10 +1,10 @@
 import { Worker } from "node:worker_threads";
 import { unreachable } from "@bulrush/base";
 import type { ToDataplane } from "@bulrush/proto";
-import { DataplaneError } from "../errors.ts";
-import type { DriftReport } from "../drift/drift-report.ts";
-import { notReady } from "../drift/inspect-kernel.ts";
-import type { DataplaneEvents, InspectableDataplane, DataplaneWorkerOptions } from "../handle.ts";
+import { DataplaneError } from "../api/errors.ts";
+import type { DriftReport } from "../api/drift-report.ts";
+import { notReady } from "../loop/inspect-kernel.ts";
+import type { DataplaneEvents, InspectableDataplane, DataplaneWorkerOptions } from "../api/handle.ts";
 import type { FromWorker, ToWorker, WorkerData } from "./protocol.ts";
 
 /**

@@ -1,0 +1,67 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import { FakeHost } from "../../testing/fake-host.ts";
+import { IN_SYNC, workload } from "../../testing/messages.ts";
+import { REUSE_DELAY_MS } from "./bindings.ts";
+
+const POD = workload("a", { ipv4_nets: ["10.65.0.2/32"] });
+
+function addVeth(host: FakeHost, index: number): void {
+  const link = {
+    index,
+    name: `veth${index}`,
+    kind: "veth",
+    parentNamespaceId: 0,
+    up: true,
+    running: true,
+    flags: 0,
+    mtu: 1500,
+  };
+  const route = { destination: "10.65.0.2/32", device: index };
+  host.routes.putRoute(route);
+  host.routes.emit({ kind: "link", link }, { kind: "route", route });
+}
+
+function hasPolicy(host: FakeHost, veth: string): boolean {
+  return host.table()?.maps.get("filter-cali-from-wl-dispatch")?.elements.has(veth) === true;
+}
+
+describe("a pod address that appears on a new veth", () => {
+  it("gets the endpoint's policy at once if the endpoint was declared ahead of its interface", async (context) => {
+    const host = new FakeHost();
+    const dataplane = host.start({ DatastoreType: "file" });
+    context.after(() => dataplane.stop());
+    await host.send(dataplane, POD, IN_SYNC);
+    addVeth(host, 5);
+    await host.advance(200);
+    assert.ok(hasPolicy(host, "veth5"));
+  });
+
+  it("stays closed after a reboot until the Kubernetes API has been reachable for the whole delay", async (context) => {
+    const host = new FakeHost();
+    const dataplane = host.start({ DatastoreType: "kubernetes" });
+    context.after(() => dataplane.stop());
+    await host.send(dataplane, POD, IN_SYNC);
+    dataplane.setInputStale?.(true);
+    addVeth(host, 5);
+    await host.advance(2 * REUSE_DELAY_MS);
+    dataplane.setInputStale?.(false);
+    await host.advance(REUSE_DELAY_MS - 1000);
+    assert.ok(!hasPolicy(host, "veth5"));
+    await host.advance(2000);
+    assert.ok(hasPolicy(host, "veth5"));
+  });
+});
+
+it("reports a pod that keeps its address long after its veth was deleted", async (context) => {
+  const host = new FakeHost();
+  const dataplane = host.start();
+  context.after(() => dataplane.stop());
+  host.routes.setLink(5, "calia");
+  await host.send(dataplane, POD, IN_SYNC);
+  host.routes.removeLink(5);
+  await host.advance(10_000);
+  assert.equal(host.status?.protection.problems.length, 0);
+  await host.advance(60_000);
+  assert.equal(host.status.protection.problems[0]?.subject, "default/a");
+});

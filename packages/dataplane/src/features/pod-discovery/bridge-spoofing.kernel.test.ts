@@ -1,0 +1,148 @@
+import assert from "node:assert/strict";
+import { after, before, describe, test } from "node:test";
+import { must } from "@bulrush/base";
+import { addressBytes, parseAddress } from "@bulrush/ip";
+import { kernelTests } from "@bulrush/netlink/testing";
+import { CniLab, SKIP_WITHOUT_CNI } from "../../testing/cni-lab.ts";
+import { assertPaths, cniPod, startCniDataplane } from "../../testing/cni-suite.ts";
+import { type KernelDataplane, until } from "../../testing/kernel-dataplane.ts";
+import { workloadRemove } from "../../testing/messages.ts";
+import { checksum, ipv4Packet } from "../../testing/raw-packets.ts";
+
+/** Only the forged frames are this large, so the victim counts them by length. */
+const PADDING = "00".repeat(504);
+const UDP = `1388003502000000${PADDING}`;
+const BROADCAST = "ff:ff:ff:ff:ff:ff";
+
+const hex = (ip: string): string => Buffer.from(addressBytes(must(parseAddress(ip), ip))).toString("hex");
+const u16 = (value: number): string => value.toString(16).padStart(4, "0");
+const udp4 = (from: string, to: string): string =>
+  `0800${ipv4Packet(from, to, 17, Buffer.from(UDP, "hex")).toString("hex")}`;
+const ipv6 = (from: string, to: string, nextHeader: string, body: string): string =>
+  `86dd60000000${u16(body.length / 2)}${nextHeader}ff${hex(from)}${hex(to)}${body}`;
+const arp = (sender: string): string =>
+  `0806 0001 0800 06 04 0002 020000000099 ${hex(sender)} 000000000000 ${hex("10.65.0.4")}${PADDING}`;
+
+function icmpv6(from: string, type: number, target: string): string {
+  const body = `00000000${hex(target)}${PADDING}`;
+  const covered = `${hex(from)}${hex("fd65::4")}${u16(body.length / 2 + 4)}003a${u16(type << 8)}${body}`;
+  return ipv6(from, "fd65::4", "3a", `${u16(type << 8)}${u16(checksum(Buffer.from(covered, "hex")))}${body}`);
+}
+
+/** Frames from host number `self` to the victim (4), whose policy admits only the friend (2). */
+const attacks = (self: number): Record<string, readonly [payload: string, destinationMac?: string]> => ({
+  "a neighbor's IPv4 source": [udp4("10.65.0.2", "10.65.0.4")],
+  "a neighbor's IPv6 source": [ipv6("fd65::2", "fd65::4", "11", UDP)],
+  "the victim's own source": [udp4("10.65.0.4", "10.65.0.4")],
+  "the gateway's source": [udp4("10.65.0.1", "10.65.0.4")],
+  "an allowed IP destination with the victim's MAC address": [udp4(`10.65.0.${self}`, "10.65.0.2")],
+  "a VLAN 0 tag": [`81000000${udp4(`10.65.0.${self}`, "10.65.0.4")}`],
+  "stacked VLAN 0 tags": [`88a8000081000000${udp4(`10.65.0.${self}`, "10.65.0.4")}`],
+  "an IPv4 broadcast": [udp4(`10.65.0.${self}`, "255.255.255.255"), BROADCAST],
+  "an IPv6 multicast": [ipv6(`fd65::${self}`, "ff02::1", "11", UDP), "33:33:00:00:00:01"],
+  "link-local IPv6": [ipv6("fe80::3", "fe80::4", "11", UDP)],
+  "a protocol other than IP": [`88b5${PADDING}`],
+  "an ARP reply for a neighbor": [arp("10.65.0.2")],
+  "an ARP reply for the gateway": [arp("10.65.0.1")],
+  "a neighbor advertisement for a neighbor": [icmpv6(`fd65::${self}`, 136, "fd65::2")],
+  "a neighbor advertisement for the gateway": [icmpv6("fe80::3", 136, "fd65::1")],
+  "a neighbor solicitation from a neighbor's address": [icmpv6("fd65::2", 135, "fd65::4")],
+  "a router advertisement": [icmpv6("fe80::3", 134, "::")],
+});
+
+kernelTests(import.meta.filename, () => {
+  void describe("a hostile pod on a bridge", { skip: SKIP_WITHOUT_CNI }, () => {
+    let lab: CniLab;
+    let dataplane: KernelDataplane;
+    let friendPort = "";
+    const pods = [cniPod("friend", 2, "open"), cniPod("attacker", 3, "open"), cniPod("victim", 4, "from-2")];
+    const send = (pod: string, to: string, from: string, payload: string): void =>
+      lab.sendFrame(pod, `${to}${from}`.replaceAll(":", "") + payload);
+    /** A veth delivers a frame before the sender's write returns. */
+    const delivered = (pod: string, frames: ReturnType<typeof attacks>): string[] => {
+      const [own, victim] = [lab.macOf(pod), lab.macOf("victim")];
+      return Object.entries(frames).flatMap(([name, [payload, to = victim]]) => {
+        send(pod, to, own, payload);
+        return lab.run("ip netns exec victim nft reset counter netdev test large").includes("packets 0 ") ? [] : name;
+      });
+    };
+
+    before(async () => {
+      lab = new CniLab();
+      friendPort = lab.attach("bridge", "friend", 2);
+      for (const [i, name] of ["attacker", "victim", "unknown"].entries()) lab.attach("bridge", name, i + 3);
+      await lab.serve("victim", 80);
+      lab.run(
+        "ip netns exec victim nft -f -",
+        `table netdev test {
+          counter large {}
+          chain in { type filter hook ingress device eth0 priority 0; meta length > 500 counter name large drop; }
+        }`,
+      );
+      assert.deepEqual(
+        delivered("attacker", attacks(3)),
+        Object.keys(attacks(3)),
+        "Every attack works without the agent",
+      );
+      dataplane = await startCniDataplane(...pods);
+    });
+    after(async () => {
+      lab.close();
+      await dataplane.stop();
+    });
+
+    void test("cannot reach the victim with forged frames", () => {
+      assert.deepEqual(delivered("friend", { genuine: [udp4("10.65.0.2", "10.65.0.4")] }), ["genuine"]);
+      assert.deepEqual(delivered("attacker", attacks(3)), []);
+    });
+
+    void test("cannot do so before it has an endpoint either", () => {
+      assert.deepEqual(delivered("unknown", attacks(5)), []);
+    });
+
+    void test("cannot move a neighbor's MAC address to its own port", () => {
+      const mac = lab.macOf("friend");
+      for (const pod of ["attacker", "unknown"])
+        for (const to of [BROADCAST, "01:80:c2:00:00:0e"]) {
+          send(pod, to, mac, udp4("10.65.0.3", "10.65.0.4"));
+          assert.match(lab.run(`bridge fdb get ${mac} br cni0`), new RegExp(friendPort), `${pod} to ${to}`);
+        }
+    });
+
+    void test("cannot take a neighbor's identity by configuring its address, even across an agent restart", async () => {
+      lab.run("ip -n attacker addr flush dev eth0");
+      lab.run("ip -n attacker addr add 10.65.0.2/32 dev eth0");
+      await dataplane.stop();
+      dataplane = await startCniDataplane(...pods);
+      assert.deepEqual(delivered("attacker", attacks(3)), []);
+      await assertPaths(lab, { open: [["friend", 4]] });
+    });
+
+    void test("is closed and reported if it copies a neighbor's MAC address before it is bound", async () => {
+      lab.run(`ip -n unknown link set eth0 address ${lab.macOf("victim")}`);
+      await dataplane.send(cniPod("unknown", 5, "open"));
+      await assertPaths(lab, { closed: [["unknown", 1]] });
+      await assertPaths(lab, { open: [["friend", 4]] });
+      assert.equal(dataplane.status()?.protection.problems[0]?.subject, "default/unknown");
+      await dataplane.send(workloadRemove("unknown"));
+    });
+
+    void test("is filtered again after another process disables bridge filtering", async () => {
+      lab.run("sysctl -qw net.bridge.bridge-nf-call-iptables=0");
+      lab.run("ip link set cni0 type bridge nf_call_iptables 0");
+      lab.nft("delete table bridge calico-bridge");
+      await until("the option is restored", () => lab.run("ip -d link show cni0").includes("nf_call_iptables 1"));
+      await until("the table is restored", () => lab.run("nft list tables").includes("calico-bridge"));
+      assert.deepEqual(delivered("attacker", { ...attacks(3), plain: [udp4("10.65.0.3", "10.65.0.4")] }), []);
+    });
+
+    void test("is filtered by rules that nft can list and parse", () => {
+      lab.run("nft --check -f -", lab.run("nft list table bridge calico-bridge"));
+    });
+
+    void test("leaves no bridge table behind when the last endpoint is removed", async () => {
+      await dataplane.send(...["friend", "attacker", "victim"].map(workloadRemove));
+      assert.doesNotMatch(lab.run("nft list tables"), /bridge/);
+    });
+  });
+});

@@ -1,0 +1,4 @@
+import { kernelTests } from "@bulrush/netlink/testing";
+import { cniSuite } from "../../testing/cni-suite.ts";
+
+kernelTests(import.meta.filename, () => cniSuite("bridge"));

@@ -1,0 +1,149 @@
+import { containsAddress, parseAddress, parseCidr } from "@bulrush/ip";
+import type { Link, Route } from "@bulrush/netlink";
+import type { Interfaces } from "../../kernel/interfaces.ts";
+import type { PodNetwork } from "../policy/managers/pod-network-manager.ts";
+import { withoutOverlaps } from "../policy/managers/without-overlaps.ts";
+import { singleAddress } from "../routes/address-owners.ts";
+import { isWorkloadInterface } from "../routes/route-ownership.ts";
+
+/** The AWS VPC CNI names a pod's veth like Calico does: a prefix and 11 hex digits of a hash of the pod's name. */
+const AWS_VETH = /^eni[0-9a-f]{11}$/;
+
+/** The parts of the main routing table that show where pods are. Devices are interface indexes. */
+export interface RouteSummary {
+  /** Devices of direct /32 and /128 routes, by address. */
+  readonly hostRoutes: ReadonlyMap<string, readonly number[]>;
+  /** Devices that lead to a gateway. */
+  readonly transit: ReadonlySet<number>;
+  /** Devices of default routes. A pod can be a gateway, for a VPN for example, but not the default gateway. */
+  readonly defaults: ReadonlySet<number>;
+}
+
+export function summarizeRoutes(routes: readonly Route[]): RouteSummary {
+  const hostRoutes = new Map<string, number[]>();
+  const transit = new Set<number>();
+  const defaults = new Set<number>();
+  for (const route of routes)
+    for (const { device, via } of route.hops ?? [route]) {
+      if (device === undefined) continue;
+      const address = singleAddress(route.destination);
+      if (route.destination.endsWith("/0")) defaults.add(device);
+      if (via !== undefined) transit.add(device);
+      else if (address !== undefined) hostRoutes.set(address, [...(hostRoutes.get(address) ?? []), device]);
+    }
+  return { hostRoutes, transit, defaults };
+}
+
+/** An immutable view of the node's links. */
+export class HostLinks {
+  readonly all: readonly Link[];
+  readonly byIndex: ReadonlyMap<number, Link>;
+  readonly byName: ReadonlyMap<string, Link>;
+  readonly #prefixes: readonly string[];
+
+  constructor(links: readonly Link[], workloadPrefixes: readonly string[]) {
+    this.all = links;
+    this.byIndex = new Map(links.map((link) => [link.index, link]));
+    this.byName = new Map(links.map((link) => [link.name, link]));
+    this.#prefixes = workloadPrefixes;
+  }
+
+  /** Returns the Linux bridge that the link is a port of. */
+  bridgeOf({ master }: Link): Link | undefined {
+    const link = this.byIndex.get(master ?? 0);
+    return link?.kind === "bridge" ? link : undefined;
+  }
+
+  /** Whether policy reaches the link by its name alone, as with Calico's CNI plugin. */
+  isNamedWorkload(link: Link): boolean {
+    return link.master === undefined && isWorkloadInterface(link.name, this.#prefixes);
+  }
+
+  /** Whether the link could be a pod's veth that the host routes to. */
+  isRoutedVeth(link: Link): boolean {
+    return isNamespaceVeth(link) && link.master === undefined && !this.isNamedWorkload(link);
+  }
+
+  /** Whether the link's routes matter to discovery. */
+  mayCarryPods(link: Link): boolean {
+    return link.kind === "bridge" || this.isRoutedVeth(link);
+  }
+
+  /** Whether the link could be a pod's veth on a bridge. */
+  isBridgedVeth(link: Link): boolean {
+    return isNamespaceVeth(link) && this.bridgeOf(link) !== undefined;
+  }
+}
+
+function isNamespaceVeth({ kind, parentNamespaceId }: Link): boolean {
+  return kind === "veth" && parentNamespaceId !== undefined;
+}
+
+/** The evidence from which {@link classifyLinks} works. */
+export interface LinkEvidence {
+  readonly links: HostLinks;
+  readonly routes: RouteSummary;
+  readonly interfaces: Interfaces;
+  /** From the Node resource. */
+  readonly podCidrs: readonly string[];
+  readonly nodeAddresses: readonly string[];
+  /** Addresses of the endpoints that have been seen on a veth. */
+  readonly endpointAddresses: readonly string[];
+  /** Indexes of the veths and bridges that have carried an endpoint. */
+  readonly used: ReadonlySet<number>;
+  /** Indexes of the bridges that have carried a Kubernetes pod. */
+  readonly cniBridges: ReadonlySet<number>;
+}
+
+/**
+ * Sorts the node's links into pod interfaces and external interfaces. The remaining veths and bridges, such as Docker's
+ * or a bridge that pods share with an uplink, stay unclassified: only their packets with a pod address meet policy.
+ *
+ * A pod address alone is not sufficient, because Calico IPAM ignores pod CIDRs and may use this node's on another node.
+ */
+export function classifyLinks(evidence: LinkEvidence): PodNetwork {
+  const { cniBridges, endpointAddresses, interfaces, links, nodeAddresses, podCidrs, routes, used } = evidence;
+  const cidrs = podCidrs.flatMap((cidr) => parseCidr(cidr) ?? []);
+  const inPodCidr = (text: string): boolean => {
+    const address = parseAddress(text);
+    return address !== undefined && cidrs.some((cidr) => containsAddress(cidr, address));
+  };
+  const addressesOn = ({ index }: Link): string[] => [...(interfaces.byIndex(index)?.addresses ?? [])];
+  const isUplink = (link: Link): boolean =>
+    routes.defaults.has(link.index) || addressesOn(link).some((address) => nodeAddresses.includes(address));
+
+  const veths = links.all.filter((link) => links.isRoutedVeth(link));
+  const routedToPodCidr = new Set([...routes.hostRoutes].flatMap(([ip, devices]) => (inPodCidr(ip) ? devices : [])));
+  // The ptp plugin puts the same gateway address on every pod's veth.
+  const ptpGateways = new Set(veths.filter(({ index }) => used.has(index)).flatMap(addressesOn));
+  const looksLikePod = (link: Link): boolean =>
+    routedToPodCidr.has(link.index) ||
+    AWS_VETH.test(link.name) ||
+    addressesOn(link).some((address) => !address.startsWith("fe80:") && ptpGateways.has(address));
+  const podVeths = veths.filter((link) => used.has(link.index) || (!isUplink(link) && looksLikePod(link)));
+
+  const isGateway = (link: Link): boolean => addressesOn(link).some(inPodCidr);
+  const bridges = links.all.filter((link) => link.kind === "bridge" && (used.has(link.index) || isGateway(link)));
+  const dedicatedBridges = bridges.filter(
+    (bridge) =>
+      (cniBridges.has(bridge.index) || isGateway(bridge)) &&
+      !isUplink(bridge) &&
+      links.all.every(({ kind, master }) => master !== bridge.index || kind === "veth"),
+  );
+
+  const carriesPods = new Set([...podVeths, ...bridges]);
+  const external = links.all.filter(
+    (link) =>
+      !carriesPods.has(link) &&
+      !links.isNamedWorkload(link) &&
+      ((link.kind !== "veth" && link.kind !== "bridge") || isUplink(link) || routes.transit.has(link.index)),
+  );
+  const names = (some: readonly Link[]): string[] => some.map(({ name }) => name).sort();
+  return {
+    cidrs: withoutOverlaps([...podCidrs, ...endpointAddresses]),
+    interfaces: names([...podVeths, ...dedicatedBridges]),
+    external: names(external),
+    bridges: names(bridges),
+    gateways: bridges.flatMap(addressesOn).sort(),
+  };
+}

@@ -1,0 +1,387 @@
+import { isDeepStrictEqual } from "node:util";
+import { messageOf } from "@bulrush/base";
+import type { Link } from "@bulrush/netlink";
+import type { ToDataplane } from "@bulrush/proto";
+import type { DataplaneConfig } from "../../config/dataplane-config.ts";
+import { DataplaneError } from "../../api/errors.ts";
+import type { RouteChange } from "../../kernel/interface-monitor.ts";
+import type { Kernel } from "../../kernel/kernel.ts";
+import type { Interfaces } from "../../kernel/interfaces.ts";
+import type { PodNetworkManager } from "../policy/managers/pod-network-manager.ts";
+import { addressesOf, type LocalWorkload, type WorkloadEndpoints, workloadKey } from "../workload-endpoints.ts";
+import type { Protection } from "../../api/protection.ts";
+import { endpointDigest } from "../policy/render/binding-record.ts";
+import { singleAddress } from "../routes/address-owners.ts";
+import { FlowCleanup } from "../routes/flow-cleanup.ts";
+import { type Binding, bindEndpoints, type Veth } from "./bindings.ts";
+import { classifyLinks, HostLinks, type RouteSummary, summarizeRoutes } from "./host-links.ts";
+import { readPreviousRun, restoreVeth } from "./previous-run.ts";
+import { assessPods } from "./unprotected-pods.ts";
+
+/** The kernel sends no event for an address inside a pod or for a loaded module, so both are polled while awaited. */
+const POLL_MS = 500;
+/** A pod that keeps its address this long after losing its interface is not terminating, and may be attached otherwise. */
+const DETACHED_GRACE_MS = 30_000;
+/** Exists only while the br_netfilter module is loaded. */
+const BR_NETFILTER_SYSCTL = "net/bridge/bridge-nf-call-iptables";
+/** With link-local learning, a pod could move a neighbor's MAC address to its own port with one LLDP frame. */
+export const POD_BRIDGE_OPTIONS = { callsNetfilter: true, linkLocalLearning: false } as const;
+
+/** An endpoint as the datastore describes it, and what the kernel shows for it. */
+interface Pod {
+  workload: LocalWorkload;
+  readonly addresses: readonly string[];
+  binding: Binding;
+  /** Monotonic time since which `binding` is `detached`. */
+  detachedAtMs?: number | undefined;
+  /** See `BindRequest.mayBeStale`. */
+  mayBeStale: boolean;
+  /** A veth has had one of its addresses, so they stay closed on unknown interfaces. */
+  seenOnVeth: boolean;
+}
+
+export interface PodAttachmentsOptions {
+  readonly config: DataplaneConfig;
+  readonly interfaces: Interfaces;
+  /** Receives every endpoint, renamed to its discovered interface if it has one. */
+  readonly endpoints: WorkloadEndpoints;
+  readonly network: PodNetworkManager;
+}
+
+/** The outcome of {@link PodAttachments.discover}. */
+export interface DiscoveryResult {
+  readonly failures: readonly string[];
+  /** Discovery must run again after this delay, even if nothing changes. */
+  readonly pollInMs?: number;
+}
+
+/**
+ * Discovers the interface of each local pod whose CNI plugin does not use Calico's interface names.
+ *
+ *     endpoints ─────────────────────────┐                  ┌─> WorkloadEndpoints (real interface names)
+ *     host routes to veths (ptp, AWS) ───┼─> bindEndpoints ─┼─> classifyLinks ─> PodNetworkManager
+ *     addresses behind bridge ports ─────┘                  └─> assessPods
+ *
+ * A binding is tied to the interface index and lasts as long as the interface, so a pod cannot change its identity by
+ * changing its addresses. Nothing is learned from packets.
+ */
+export class PodAttachments {
+  readonly #options: PodAttachmentsOptions;
+  readonly #pods = new Map<string, Pod>();
+  /** See `LinkEvidence`. Entries are removed with their links. */
+  readonly #used = new Set<number>();
+  readonly #cniBridges = new Set<number>();
+  readonly #flows = new FlowCleanup();
+  /** Addresses that lost their interface or endpoint since the last apply. */
+  readonly #released = new Set<string>();
+  /** Why bridged packets bypass the IP hooks, by bridge name. */
+  readonly #bridgeErrors = new Map<string, string>();
+  #node = { podCidrs: [] as readonly string[], nodeAddresses: [] as readonly string[] };
+  /** `undefined` until the first discovery has succeeded. */
+  #links: HostLinks | undefined;
+  /** `undefined` while the routes need to be listed again. */
+  #routes: RouteSummary | undefined;
+  /** The pods that ran before the agent started are bound, so any further binding is a new pod. */
+  #knowsRunningPods = false;
+  #isInputStale = false;
+  #dirty = true;
+
+  constructor(options: PodAttachmentsOptions) {
+    this.#options = options;
+  }
+
+  onUpdate(message: ToDataplane): void {
+    if (message.msg === "WorkloadEndpointUpdate") this.#update({ id: message.id, endpoint: message.endpoint });
+    else if (message.msg === "WorkloadEndpointRemove") {
+      this.#forget(workloadKey(message.id));
+      this.#options.endpoints.onUpdate(message);
+    } else if (message.msg === "HostMetadataUpdate" && message.hostname === this.#options.config.hostname) {
+      const nodeAddresses = [message.ipv4_addr, message.ipv6_addr].map((cidr) => cidr.split("/")[0] ?? "");
+      this.#node = { podCidrs: message.pod_cidrs ?? [], nodeAddresses };
+      this.#dirty = true;
+    }
+  }
+
+  /** See `DataplaneHandle.setInputStale`. */
+  setInputStale(isStale: boolean): void {
+    this.#isInputStale = isStale;
+  }
+
+  /** Records that a link or one of its addresses changed. */
+  noticeInterface(): void {
+    this.#dirty = true;
+  }
+
+  /** Records a route event. Returns true if discovery has to run again. */
+  noticeRoute({ kind, route }: RouteChange): boolean {
+    const isRelevant = (route.hops ?? [route]).some(({ device = 0, via }) => {
+      const link = this.#links?.byIndex.get(device);
+      if (device === 0 || (link !== undefined && this.#links?.mayCarryPods(link) !== true)) return false;
+      if (via === undefined) return singleAddress(route.destination) !== undefined;
+      // Routes to other nodes come and go all the time, and do not change the role of an uplink.
+      return (kind === "route" ? this.#routes?.transit : this.#routes?.defaults)?.has(device) !== true;
+    });
+    if (!isRelevant || this.#routes === undefined) return false;
+    this.queueResync();
+    return true;
+  }
+
+  queueResync(): void {
+    this.#routes = undefined;
+    this.#dirty = true;
+  }
+
+  /**
+   * Updates the bindings and the pod network. Call it before the ruleset is rendered.
+   *
+   * @throws DataplaneError DATAPLANE_MONITOR if the first discovery fails. Continuing would remove the rules with which
+   * the previous run protected the pods.
+   */
+  discover(listLinks: () => readonly Link[], kernel: Kernel, nowMs: number): DiscoveryResult {
+    if (!this.#dirty) return { failures: [] };
+    const links = new HostLinks(listLinks(), this.#options.config.interfacePrefixes);
+    const failures: string[] = [];
+    try {
+      if (this.#links === undefined) this.#adopt(links, kernel);
+      this.#bind(links, kernel, nowMs, failures);
+      this.#enableBridgeNetfilter(this.#classify(links, kernel), links, kernel);
+    } catch (cause) {
+      const message = `Failed to discover pod interfaces: ${messageOf(cause)}`;
+      if (this.#links !== undefined) return { failures: [message] };
+      throw new DataplaneError(message, { code: "DATAPLANE_MONITOR", op: "Discover pod interfaces", cause });
+    }
+    this.#links = links;
+    this.#knowsRunningPods = true;
+    failures.push(...this.#flows.run(kernel.conntrack).failures);
+    const states = new Set([...this.#pods.values()].map(({ binding }) => binding.state));
+    const awaitsPort = (["missing", "detached", "conflict"] as const).some((state) => states.has(state));
+    const polls =
+      states.has("delayed") ||
+      this.#bridgeErrors.size + this.#flows.size > 0 ||
+      (awaitsPort && this.#unboundVeths(links).some((link) => links.isBridgedVeth(link)));
+    this.#dirty = polls || states.has("detached");
+    return this.#dirty ? { failures, pollInMs: polls ? POLL_MS : DETACHED_GRACE_MS } : { failures };
+  }
+
+  /** Deletes the conntrack entries of released addresses. Call it once the ruleset has closed them. Returns failures. */
+  deleteReleasedFlows(kernel: Kernel): readonly string[] {
+    this.#flows.add(this.#released);
+    this.#released.clear();
+    return this.#flows.run(kernel.conntrack).failures;
+  }
+
+  /** Reports the running pods and those of them that are not protected. */
+  assess(hasBridgeTable: boolean): Protection {
+    return assessPods(this.#pods.values(), {
+      config: this.#options.config,
+      interfaces: this.#options.interfaces,
+      bridgeError: (bridge) =>
+        hasBridgeTable ? this.#bridgeErrors.get(bridge) : "the kernel does not support the nftables bridge family",
+    });
+  }
+
+  #update(workload: LocalWorkload): void {
+    const key = workloadKey(workload.id);
+    const addresses = addressesOf(workload.endpoint);
+    let pod = this.#pods.get(key);
+    if (pod?.workload.endpoint.name !== workload.endpoint.name || !isDeepStrictEqual(pod.addresses, addresses)) {
+      this.#forget(key);
+      pod = { workload, addresses, binding: { state: "missing" }, mayBeStale: false, seenOnVeth: false };
+      this.#pods.set(key, pod);
+    }
+    pod.workload = workload;
+    this.#publish(pod);
+  }
+
+  #forget(key: string): void {
+    const pod = this.#pods.get(key);
+    if (pod?.binding.state === "bound") for (const address of pod.addresses) this.#released.add(address);
+    this.#pods.delete(key);
+    this.#dirty = true;
+  }
+
+  #publish({ binding, workload }: Pod): void {
+    if (binding.state !== "bound") this.#options.endpoints.put(workload);
+    else {
+      const { attachment, name } = binding.veth;
+      this.#options.endpoints.put({ id: workload.id, endpoint: { ...workload.endpoint, name }, attachment });
+    }
+  }
+
+  /** Restores the previous run's bindings, so that a restart opens nothing and changes no pod's identity. */
+  #adopt(links: HostLinks, kernel: Kernel): void {
+    const previous = links.all.some((link) => links.mayCarryPods(link)) ? readPreviousRun(kernel.nft) : undefined;
+    if (previous === undefined) return;
+    for (const { index, kind, name } of links.all) {
+      if (!previous.podInterfaces.has(name)) continue;
+      this.#used.add(index);
+      if (kind === "bridge") this.#cniBridges.add(index);
+    }
+    for (const pod of this.#pods.values()) {
+      const record = previous.bindings.get(endpointDigest(pod.workload));
+      if (record === undefined) continue;
+      const veth = restoreVeth(record, links);
+      pod.seenOnVeth = true;
+      this.#setBinding(pod, veth === undefined ? { state: "detached" } : { state: "bound", veth }, links);
+    }
+    this.#knowsRunningPods = true;
+  }
+
+  #bind(links: HostLinks, kernel: Kernel, nowMs: number, failures: string[]): void {
+    const unbound: Pod[] = [];
+    const taken = new Set<string>();
+    for (const pod of this.#pods.values()) {
+      const named = links.byName.get(pod.workload.endpoint.name);
+      if (named !== undefined && links.isNamedWorkload(named)) this.#setBinding(pod, { state: "named" }, links);
+      else if (!this.#isStillBound(pod, links, kernel)) {
+        if (hasInterface(pod)) this.#setBinding(pod, { state: "detached" }, links);
+        unbound.push(pod);
+        continue;
+      }
+      for (const address of pod.addresses) taken.add(address);
+    }
+    if (unbound.length === 0) return;
+    const veths = this.#vethsByAddress(links, kernel, failures);
+    const requests = unbound.map((pod) => {
+      const found = [...new Set(pod.addresses.flatMap((address) => veths.get(address) ?? []))];
+      pod.seenOnVeth ||= found.length > 0;
+      // An AWS veth's name contains the same hash of the pod's name as the endpoint's interface name.
+      const hash = pod.workload.endpoint.name.slice(-11);
+      const certain = found.filter(({ name }) => name === `eni${hash}`);
+      // A veth that outlived its endpoint must not compete with the veth of the address's next owner.
+      const unused = found.filter(({ index }) => !this.#used.has(index));
+      const candidates = [certain, unused].find(({ length }) => length > 0) ?? found;
+      const mayBeStale = pod.mayBeStale && certain.length === 0;
+      const previous = this.#ageBinding(pod, nowMs);
+      return { pod, addresses: pod.addresses, candidates, mayBeStale, previous };
+    });
+    for (const [{ pod }, binding] of bindEndpoints(requests, taken, nowMs))
+      this.#setBinding(pod, this.#hasDuplicateMac(binding, links) ? { state: "conflict" } : binding, links);
+  }
+
+  /** Applies the passage of time. Both timers wait for the datastore, so they start again while it is unreachable. */
+  #ageBinding(pod: Pod, nowMs: number): Binding {
+    if (pod.binding.state === "delayed" && this.#isInputStale) return { state: "detached" };
+    if (pod.binding.state !== "detached") return pod.binding;
+    if (pod.detachedAtMs === undefined || this.#isInputStale) pod.detachedAtMs = nowMs;
+    return nowMs - pod.detachedAtMs < DETACHED_GRACE_MS ? pod.binding : { state: "missing" };
+  }
+
+  /** A pod that copied the MAC address of a neighbor or of the bridge would take over its forwarding entry. */
+  #hasDuplicateMac(binding: Binding, links: HostLinks): boolean {
+    if (binding.state !== "bound" || binding.veth.attachment.kind !== "bridged") return false;
+    const { bridge, mac } = binding.veth.attachment;
+    const neighbors = this.#options.endpoints.bridged();
+    return links.byName.get(bridge)?.mac === mac || neighbors.some(({ attachment }) => attachment.mac === mac);
+  }
+
+  #isStillBound({ addresses, binding }: Pod, links: HostLinks, kernel: Kernel): boolean {
+    if (binding.state !== "bound") return false;
+    const { attachment, index, name } = binding.veth;
+    const link = links.byIndex.get(index);
+    if (link?.name !== name) return false;
+    if (attachment.kind === "bridged") return links.bridgeOf(link)?.name === attachment.bridge;
+    const devices = addresses.flatMap((address) => this.#listRoutes(links, kernel).hostRoutes.get(address) ?? []);
+    return links.isRoutedVeth(link) && (devices.length === 0 || devices.includes(index));
+  }
+
+  #setBinding(pod: Pod, binding: Binding, links: HostLinks): void {
+    const wasBound = pod.binding.state === "bound";
+    pod.binding = binding;
+    if (binding.state !== "detached") pod.detachedAtMs = undefined;
+    // Kubernetes publishes an address only after the interface exists, so an address without one is left over from an
+    // earlier sandbox, for example after a reboot. Other datastores may declare an endpoint ahead of its interface.
+    if (binding.state === "detached" || (binding.state === "missing" && this.#options.config.kubernetesDatastore))
+      pod.mayBeStale = true;
+    if (wasBound) for (const address of pod.addresses) this.#released.add(address);
+    if (binding.state === "bound") {
+      const { attachment, index } = binding.veth;
+      const bridge = attachment.kind === "bridged" ? links.byName.get(attachment.bridge) : undefined;
+      this.#used.add(index);
+      if (bridge !== undefined) this.#used.add(bridge.index);
+      if (bridge !== undefined && pod.workload.id.orchestrator === "k8s") this.#cniBridges.add(bridge.index);
+      // A new pod must not inherit connections. A pod that ran before the agent started keeps its own.
+      if (this.#knowsRunningPods) this.#flows.add(pod.addresses);
+      for (const address of pod.addresses) this.#released.delete(address);
+    }
+    if (wasBound || binding.state === "bound") this.#publish(pod);
+  }
+
+  #unboundVeths(links: HostLinks): Link[] {
+    const bound = new Set(
+      [...this.#pods.values()].map(({ binding }) => binding.state === "bound" && binding.veth.index),
+    );
+    return links.all.filter(
+      (link) => !bound.has(link.index) && (links.isRoutedVeth(link) || links.isBridgedVeth(link)),
+    );
+  }
+
+  #vethsByAddress(links: HostLinks, kernel: Kernel, failures: string[]): Map<string, Veth[]> {
+    const result = new Map<string, Veth[]>();
+    const add = (address: string, veth: Veth | undefined): void => {
+      if (veth !== undefined) result.set(address, [...(result.get(address) ?? []), veth]);
+    };
+    const routes = this.#listRoutes(links, kernel);
+    const routed = new Map<number, Veth>();
+    for (const link of this.#unboundVeths(links)) {
+      const { index, name } = link;
+      const bridge = links.bridgeOf(link)?.name;
+      if (bridge === undefined) {
+        if (!routes.defaults.has(index)) routed.set(index, { index, name, attachment: { kind: "routed" } });
+        continue;
+      }
+      try {
+        const peer = kernel.routes.vethPeer(link);
+        if (peer === undefined) continue;
+        const veth: Veth = { index, name, attachment: { kind: "bridged", bridge, mac: peer.mac } };
+        for (const address of peer.addresses) add(address, veth);
+      } catch (error) {
+        // A pod can make this fail by changing its addresses constantly, which must not affect other pods.
+        failures.push(`Failed to read the addresses behind bridge port ${name}: ${messageOf(error)}`);
+      }
+    }
+    for (const [address, devices] of routes.hostRoutes) for (const device of devices) add(address, routed.get(device));
+    return result;
+  }
+
+  #listRoutes(links: HostLinks, kernel: Kernel): RouteSummary {
+    if (!links.all.some((link) => links.mayCarryPods(link))) return summarizeRoutes([]);
+    this.#routes ??= summarizeRoutes(kernel.routes.routes());
+    return this.#routes;
+  }
+
+  /** Returns the names of the pod bridges. */
+  #classify(links: HostLinks, kernel: Kernel): readonly string[] {
+    for (const indexes of [this.#used, this.#cniBridges])
+      for (const index of indexes) if (!links.byIndex.has(index)) indexes.delete(index);
+    const network = classifyLinks({
+      ...this.#node,
+      links,
+      routes: this.#listRoutes(links, kernel),
+      interfaces: this.#options.interfaces,
+      endpointAddresses: [...this.#pods.values()].flatMap(({ addresses, seenOnVeth }) => (seenOnVeth ? addresses : [])),
+      used: this.#used,
+      cniBridges: this.#cniBridges,
+    });
+    this.#options.network.setNetwork(network);
+    return network.bridges;
+  }
+
+  /** Uses the per-bridge options and not the sysctls, which would also affect bridges that carry no pods. */
+  #enableBridgeNetfilter(bridges: readonly string[], links: HostLinks, kernel: Kernel): void {
+    this.#bridgeErrors.clear();
+    for (const name of bridges) {
+      if (kernel.sysctls.read(BR_NETFILTER_SYSCTL) === undefined)
+        this.#bridgeErrors.set(name, "the br_netfilter kernel module is not loaded");
+      if (isDeepStrictEqual(links.byName.get(name)?.bridge, POD_BRIDGE_OPTIONS)) continue;
+      const [failure] = kernel.routes.apply([
+        { kind: "change-link", link: name, change: { bridge: POD_BRIDGE_OPTIONS } },
+      ]);
+      if (failure !== undefined) this.#bridgeErrors.set(name, failure.error.message);
+    }
+  }
+}
+
+function hasInterface({ binding }: Pod): boolean {
+  return binding.state === "bound" || binding.state === "named";
+}

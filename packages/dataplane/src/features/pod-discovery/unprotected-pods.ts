@@ -1,0 +1,78 @@
+import type { DataplaneConfig } from "../../config/dataplane-config.ts";
+import type { Interfaces } from "../../kernel/interfaces.ts";
+import type { LocalWorkload } from "../workload-endpoints.ts";
+import type { Protection, ProtectionProblem } from "../../api/protection.ts";
+import type { Binding } from "./bindings.ts";
+
+interface AssessedPod {
+  readonly workload: LocalWorkload;
+  readonly addresses: readonly string[];
+  readonly binding: Binding;
+}
+
+interface NodeFacts {
+  readonly config: DataplaneConfig;
+  readonly interfaces: Interfaces;
+  /** Returns the reason why policy cannot be enforced on a bridge, if there is one. */
+  readonly bridgeError: (bridge: string) => string | undefined;
+}
+
+/** Counts the running pods and describes each one on which policy is not enforced. Pure. */
+export function assessPods(pods: Iterable<AssessedPod>, node: NodeFacts): Protection {
+  const running = [...pods].filter((pod) => isRunning(pod, node));
+  const problems = running.flatMap((pod): ProtectionProblem[] => {
+    const found = diagnose(pod, node);
+    if (found === undefined) return [];
+    const subject = pod.workload.id.workload;
+    const message = `Pod ${subject} (${pod.addresses.join(", ")}) is not protected: ${found.cause}`;
+    return [{ kind: "UnprotectedPod", subject, message, remedy: found.remedy }];
+  });
+  return { workloads: running.length, problems };
+}
+
+/**
+ * A Kubernetes pod that has an address but never had an interface counts as running: that is how a macvlan pod looks
+ * from the host. Other workloads, such as stopped virtual machines, are commonly declared without an interface.
+ */
+function isRunning({ addresses, binding, workload }: AssessedPod, { interfaces }: NodeFacts): boolean {
+  if (interfaces.get(workload.endpoint.name) !== undefined) return true;
+  if (binding.state === "missing") return workload.id.orchestrator === "k8s" && addresses.length > 0;
+  return binding.state !== "detached";
+}
+
+function diagnose(
+  { binding, workload }: AssessedPod,
+  { bridgeError, config }: NodeFacts,
+): { readonly cause: string; readonly remedy: string } | undefined {
+  switch (binding.state) {
+    case "named":
+    case "delayed":
+      return undefined;
+    case "missing":
+    case "detached":
+      return {
+        cause: "no supported interface on this node leads to its address",
+        remedy:
+          "Attach the pod with a veth-based CNI plugin (Calico, AWS VPC, ptp or bridge), not macvlan, ipvlan or SR-IOV, " +
+          `and check that InterfacePrefix (${config.interfacePrefixes.join(",")}) does not match the veths of ptp`,
+      };
+    case "conflict":
+      return {
+        cause: "another pod or interface on this node claims its IP or MAC address",
+        remedy:
+          "Find the pods with this address (kubectl get pods -A -o wide) and delete the one that should not have it",
+      };
+    case "bound": {
+      const { attachment } = binding.veth;
+      if (!config.ipv6Support && workload.endpoint.ipv6_nets.length > 0)
+        return { cause: "it has an IPv6 address and IPv6 support is off", remedy: "Set FELIX_IPV6SUPPORT=true" };
+      if (attachment.kind !== "bridged") return undefined;
+      const error = bridgeError(attachment.bridge);
+      if (error === undefined) return undefined;
+      return {
+        cause: `cannot filter bridge ${attachment.bridge}: ${error}`,
+        remedy: "Run 'modprobe br_netfilter' on the node, and use a kernel with CONFIG_NF_TABLES_BRIDGE",
+      };
+    }
+  }
+}

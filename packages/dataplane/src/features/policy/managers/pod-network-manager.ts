@@ -1,0 +1,106 @@
+import { isDeepStrictEqual } from "node:util";
+import type { ChainState, KeyField } from "@bulrush/nftables";
+import { DesiredTable } from "../../../kernel/nftables/desired-table.ts";
+import type { DesiredTables } from "../../../kernel/nftables/tables.ts";
+import { BRIDGE_TABLE, renderBridgeTable } from "../render/bridge-chains.ts";
+import { addressKey } from "../render/statements.ts";
+import type { Topology } from "../render/topology.ts";
+import { POD_SETS } from "../render/workload-match.ts";
+import { Listeners } from "../../../kernel/listeners.ts";
+import type { Manager } from "./manager.ts";
+import type { WorkloadEndpoints } from "../../workload-endpoints.ts";
+
+/** Where pods without a workload interface prefix are, or may appear, on this node. Interfaces are given by name. */
+export interface PodNetwork {
+  /** Local pod addresses as canonical, non-overlapping CIDRs of both families. */
+  readonly cidrs: readonly string[];
+  /** Veths and bridges that carry only pod traffic. */
+  readonly interfaces: readonly string[];
+  /** Interfaces that carry no local pods, such as uplinks and tunnels. */
+  readonly external: readonly string[];
+  /** Bridges that carry pods, including those that also carry other traffic. */
+  readonly bridges: readonly string[];
+  /** The host's addresses on those bridges. */
+  readonly gateways: readonly string[];
+}
+
+const NO_POD_NETWORK: PodNetwork = { cidrs: [], interfaces: [], external: [], bridges: [], gateways: [] };
+
+type PodTopology = Pick<Topology, "discoveredPods" | "podBridges">;
+
+/** Maintains the sets that identify pod traffic, and the bridge table. */
+export class PodNetworkManager implements Manager {
+  readonly bridgeTable: DesiredTable = new DesiredTable("bridge", BRIDGE_TABLE, { onDemand: true });
+  readonly onTopologyChange: Listeners<PodTopology> = new Listeners();
+  readonly #tables: DesiredTables;
+  readonly #endpoints: WorkloadEndpoints;
+  #network = NO_POD_NETWORK;
+  #bridgeChains: readonly ChainState[] = [];
+  #isBridgeTableStale = false;
+
+  constructor(tables: DesiredTables, endpoints: WorkloadEndpoints) {
+    this.#tables = tables;
+    this.#endpoints = endpoints;
+    endpoints.onInterfaceChange.add(() => {
+      this.#isBridgeTableStale = true;
+    });
+  }
+
+  get topology(): PodTopology {
+    const { bridges, cidrs, interfaces } = this.#network;
+    return { discoveredPods: cidrs.length + interfaces.length > 0, podBridges: bridges.length > 0 };
+  }
+
+  /** Whether the interface is a discovered veth or bridge that carries only pods. */
+  isPodInterface(name: string): boolean {
+    return this.#network.interfaces.includes(name);
+  }
+
+  /** Replaces the pod network. Call it before the deferred work of any manager. */
+  setNetwork(network: PodNetwork): void {
+    if (isDeepStrictEqual(network, this.#network)) return;
+    const before = this.topology;
+    this.#network = network;
+    this.#isBridgeTableStale = true;
+    for (const [family, table] of this.#tables) {
+      const replace = (name: string, key: KeyField, elements: readonly string[]): void => {
+        table.set(name, [key], key !== "ifname").replace(elements);
+        table.touchSet(name);
+      };
+      const cidrs = network.cidrs.filter((cidr) => cidr.includes(":") === (family === 6));
+      const fullLength = family === 4 ? /\/32$/ : /\/128$/;
+      replace(
+        POD_SETS.cidrs,
+        addressKey(family),
+        cidrs.map((cidr) => cidr.replace(fullLength, "")),
+      );
+      replace(POD_SETS.interfaces, "ifname", network.interfaces);
+      replace(POD_SETS.classified, "ifname", [...network.interfaces, ...network.external]);
+      replace(POD_SETS.bridges, "ifname", network.bridges);
+    }
+    if (!isDeepStrictEqual(before, this.topology)) this.onTopologyChange.notify(this.topology);
+  }
+
+  onUpdate(): void {
+    // Input arrives through `setNetwork` and the endpoint registry.
+  }
+
+  completeDeferredWork(): void {
+    if (!this.#isBridgeTableStale) return;
+    this.#isBridgeTableStale = false;
+    const table = this.bridgeTable;
+    const { chains, maps } = renderBridgeTable(this.#endpoints.bridged(), this.#network.gateways);
+    if (isDeepStrictEqual(chains, this.#bridgeChains)) return;
+    const removed = new Map(this.#bridgeChains.map((chain) => [chain.name, chain]));
+    for (const chain of chains) {
+      removed.delete(chain.name);
+      if (chain.base === undefined) table.offerChain(chain.name, () => chain);
+      else table.offerBase(chain);
+    }
+    for (const { base, name } of removed.values())
+      if (base === undefined) table.withdrawChain(name);
+      else table.withdrawBase(name);
+    for (const map of maps) table.offerMap(map);
+    this.#bridgeChains = chains;
+  }
+}

@@ -1,0 +1,80 @@
+import type { ChainState, RuleState, Statement, Verdict, VerdictMapState } from "@bulrush/nftables";
+import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
+import { chain, commented, type Layer, layered, rule } from "./layer.ts";
+import { addressKey, type Family, goto, RETURN, verdict } from "./statements.ts";
+import { deny } from "./verdicts.ts";
+import { addressOn, interfaceOn, isPodBridge, type PacketSide } from "./workload-match.ts";
+
+/** A lookup chain and the map that it asks. They have the same name. */
+export interface Dispatch {
+  readonly chain: ChainState;
+  readonly map: VerdictMapState;
+}
+
+/** Interface names and the chains (without the layer) of their endpoints. */
+export type ChainByInterface = ReadonlyMap<string, string>;
+
+function dispatchMap(layer: Layer, name: string, chains: ChainByInterface): VerdictMapState {
+  const elements = new Map<string, Verdict>();
+  for (const [interfaceName, target] of chains)
+    elements.set(interfaceName, { kind: "goto", chain: layered(layer, target) });
+  return { name: layered(layer, name), key: "ifname", elements };
+}
+
+function lookup(layer: Layer, name: string, side: PacketSide): RuleState {
+  return rule({ kind: "vmap", key: interfaceOn(side), map: layered(layer, name) });
+}
+
+/** The chains of local workloads for one direction and IP family, without the layer. */
+export interface WorkloadChains {
+  readonly byInterface: ChainByInterface;
+  /** Bridged pods by IP address, because IP hooks see the bridge and not the port. */
+  readonly byAddress: ReadonlyMap<string, string>;
+}
+
+/** Renders the chain that sends a packet to its workload's chain, and denies it if there is no such workload. */
+export function workloadDispatch(
+  name: string,
+  side: PacketSide,
+  { byAddress, byInterface }: WorkloadChains,
+  config: DataplaneConfig,
+  family: Family,
+): { readonly chain: ChainState; readonly maps: readonly VerdictMapState[] } {
+  const bridged = { ...dispatchMap("filter", `${name}-bridged`, byAddress), key: addressKey(family) };
+  const lookupBridged = rule(isPodBridge(side), { kind: "vmap", key: addressOn(side, family), map: bridged.name });
+  return {
+    chain: chain("filter", name, [
+      lookup("filter", name, side),
+      ...(byAddress.size > 0 ? [lookupBridged] : []),
+      commented("Unknown interface", ...deny("filter", config)),
+    ]),
+    maps: [dispatchMap("filter", name, byInterface), bridged],
+  };
+}
+
+/** The wildcard endpoint, which stands for every interface without an endpoint of its own. */
+export interface WildcardDispatch {
+  /** Its chain, without the layer. */
+  readonly chain: string;
+  /** Packets that meet one of these matches are exempt from the wildcard endpoint. */
+  readonly except: readonly (readonly Statement[])[];
+}
+
+/**
+ * To the chain of the host endpoint on the packet's interface, or to that of the wildcard endpoint. A packet that meets
+ * neither goes on unjudged.
+ */
+export function hostDispatch(
+  layer: Layer,
+  name: string,
+  side: PacketSide,
+  chains: ChainByInterface,
+  wildcard: WildcardDispatch | undefined,
+): Dispatch {
+  const rules: RuleState[] = [lookup(layer, name, side)];
+  if (wildcard !== undefined) {
+    rules.push(...wildcard.except.map((match) => rule(...match, verdict(RETURN))));
+    rules.push(rule(goto(layered(layer, wildcard.chain))));
+  }
+  return { chain: chain(layer, name, rules), map: dispatchMap(layer, name, chains) };
+}

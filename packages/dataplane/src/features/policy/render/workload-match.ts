@@ -1,0 +1,78 @@
+import type { Operand, Statement } from "@bulrush/nftables";
+import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
+import { addressesOf, type LocalWorkload } from "../../workload-endpoints.ts";
+import { address, equals, type Family, inSet, match, meta, notInSet } from "./statements.ts";
+import type { Topology } from "./topology.ts";
+
+/** The side of a packet to look at: input interface and source, or output interface and destination. */
+export type PacketSide = "in" | "out";
+
+/** Names of the sets that hold the fields of `PodNetwork`. */
+export const POD_SETS = {
+  cidrs: "cali-pod-cidrs",
+  interfaces: "cali-pod-interfaces",
+  classified: "cali-classified-interfaces",
+  bridges: "cali-pod-bridges",
+} as const;
+
+/** Matches packets from an interface that has the ptp plugin's name prefix and an unknown role. */
+export const FROM_UNCLASSIFIED_VETH: readonly Statement[] = [
+  match(meta("iifname"), "==", { kind: "prefix", prefix: "veth" }),
+  notInSet(meta("iifname"), POD_SETS.classified),
+];
+
+export function interfaceOn(side: PacketSide): Operand {
+  return meta(side === "in" ? "iifname" : "oifname");
+}
+
+export function addressOn(side: PacketSide, family: Family): Operand {
+  return address(side === "in" ? "src" : "dst", family);
+}
+
+export function isPodBridge(side: PacketSide): Statement {
+  return inSet(interfaceOn(side), POD_SETS.bridges);
+}
+
+export function isNotPodBridge(side: PacketSide): Statement {
+  return notInSet(interfaceOn(side), POD_SETS.bridges);
+}
+
+/**
+ * Returns the alternative matches for a packet from ("in") or to ("out") a local workload:
+ *
+ * 1. The interface name has a workload prefix.
+ * 2. The address is a local pod address and the interface is not classified. This covers a new pod from its first
+ *    packet, even while the agent is not running.
+ * 3. The interface is a discovered pod interface.
+ *
+ * An interface moves from case 2 to case 3 in one transaction. In this order, a packet that is in flight at that moment
+ * meets at least one of them.
+ */
+export function workloadMatches(
+  side: PacketSide,
+  { interfacePrefixes }: DataplaneConfig,
+  { discoveredPods }: Pick<Topology, "discoveredPods">,
+  family: Family,
+): Statement[][] {
+  const name = interfaceOn(side);
+  const byPrefix = interfacePrefixes.map((prefix) => [match(name, "==", { kind: "prefix", prefix })]);
+  if (!discoveredPods) return byPrefix;
+  const byAddress = [
+    ...interfacePrefixes.map((prefix) => match(name, "!=", { kind: "prefix", prefix })),
+    notInSet(name, POD_SETS.classified),
+    inSet(addressOn(side, family), POD_SETS.cidrs),
+  ];
+  return [...byPrefix, byAddress, [inSet(name, POD_SETS.interfaces)]];
+}
+
+/** Matches packets that have the workload itself on `side`. Returns `undefined` if no packet of the family can. */
+export function hairpinMatch(workload: LocalWorkload, side: PacketSide, family: Family): Statement[] | undefined {
+  const { attachment, endpoint } = workload;
+  if (attachment?.kind !== "bridged") return [equals(interfaceOn(side), endpoint.name)];
+  const elements = addressesOf(endpoint, family);
+  if (elements.length === 0) return undefined;
+  return [
+    equals(interfaceOn(side), attachment.bridge),
+    match(addressOn(side, family), "==", { kind: "anonymous", elements }),
+  ];
+}

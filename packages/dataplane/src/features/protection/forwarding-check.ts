@@ -1,0 +1,164 @@
+import { isDeepStrictEqual } from "node:util";
+import { type Clock, messageOf } from "@bulrush/base";
+import { type Cidr, parseCidr } from "@bulrush/ip";
+import { findDrop, type FirewallReader, type ForwardChain, type ForwardChainRef } from "@bulrush/nftables";
+import type { ToDataplane } from "@bulrush/proto";
+import type { DataplaneConfig } from "../../config/dataplane-config.ts";
+import type { Kernel } from "../../kernel/kernel.ts";
+import type { Interfaces } from "../../kernel/interfaces.ts";
+import type { WorkloadEndpoints } from "../workload-endpoints.ts";
+import type { Family } from "../policy/render/statements.ts";
+import { forwardingProblem } from "./forwarding-problem.ts";
+import { type PodProbe, podProbes } from "./pod-probes.ts";
+import type { ProtectionProblem } from "../../api/protection.ts";
+
+/** How often to call {@link ForwardingCheck.poll}. iptables-legacy has no change notifications. */
+export const FORWARDING_POLL_MS = 2000;
+/** Routes of another CNI change without notice to this class. */
+const PROBES_MAX_AGE_MS = 30_000;
+/** After listing all chains, wait this many times as long as it took before listing them again. */
+const LISTING_PAUSE = { factor: 50, maxMs: 60_000 } as const;
+/** A single failure is normal while another program replaces its rules. */
+const FAILURES_BEFORE_WARNING = 5;
+
+/** kube-proxy's rules only drop traffic to Services, and grow with their number. */
+const SKIPPED_TABLES = /^(kube-proxy|calico|calico-.*)$/;
+const SKIPPED_CHAINS: ReadonlySet<string> = new Set(["KUBE-SERVICES", "KUBE-EXTERNAL-SERVICES", "KUBE-PROXY-FIREWALL"]);
+/** Read by name, so that they never wait for a listing. */
+const IPTABLES_CHAINS: readonly ForwardChainRef[] = [
+  { family: "ip", table: "filter", name: "FORWARD" },
+  { family: "ip6", table: "filter", name: "FORWARD" },
+];
+
+export interface ForwardingCheckOptions {
+  readonly config: DataplaneConfig;
+  readonly kernel: Kernel;
+  readonly clock: Clock;
+  readonly endpoints: WorkloadEndpoints;
+  readonly interfaces: Interfaces;
+  readonly onWarning: (message: string, fields: Readonly<Record<string, unknown>>) => void;
+}
+
+/** Finds forward chains of other programs that drop pod traffic. An accept in our tables cannot override such a drop. */
+export class ForwardingCheck {
+  readonly #options: ForwardingCheckOptions;
+  /** Pod CIDRs of other nodes, by node name or route destination. */
+  readonly #remote = new Map<string, readonly string[]>();
+  #probes: readonly PodProbe[] = [];
+  #probesExpireMs = -Infinity;
+  #listing = { generation: -1, nextMs: -Infinity, chains: IPTABLES_CHAINS };
+  /** The nftables generation that `#nftProblems` was computed for; undefined once other inputs have changed. */
+  #generation: number | undefined;
+  #nftProblems: readonly ProtectionProblem[] = [];
+  #problems: readonly ProtectionProblem[] = [];
+  #failures = 0;
+  /** Before the first apply the pods have no routes yet. */
+  #applied = false;
+
+  constructor(options: ForwardingCheckOptions) {
+    this.#options = options;
+    for (const changes of [options.endpoints.onInterfaceChange, options.interfaces.onChange])
+      changes.add(() => {
+        this.#probesExpireMs = -Infinity;
+      });
+  }
+
+  onUpdate(message: ToDataplane): void {
+    if (message.msg === "RouteUpdate" && message.types.includes("REMOTE_WORKLOAD") && !message.local_workload)
+      this.#remote.set(message.dst, [message.dst]);
+    else if (message.msg === "RouteUpdate" || message.msg === "RouteRemove") this.#remote.delete(message.dst);
+    else if (message.msg === "HostMetadataRemove") this.#remote.delete(message.hostname);
+    else if (message.msg === "HostMetadataUpdate" && message.hostname !== this.#options.config.hostname)
+      this.#remote.set(message.hostname, message.pod_cidrs ?? []);
+  }
+
+  /** Call after an apply. Checks the node's first pods at once; otherwise returns the result of the last poll. */
+  problems(): readonly ProtectionProblem[] {
+    this.#applied = true;
+    if (this.#probes.length === 0) this.poll();
+    return this.#problems;
+  }
+
+  /** Checks the firewall and returns whether the problems changed. Keeps the last result if the kernel cannot be read. */
+  poll(): boolean {
+    const { firewall } = this.#options.kernel;
+    if (firewall === undefined || !this.#applied) return false;
+    const before = this.#problems;
+    try {
+      this.#refreshProbes();
+      this.#problems =
+        this.#probes.length === 0 ? [] : [...this.#checkNftables(firewall), ...this.#check(firewall.readLegacy())];
+      this.#failures = 0;
+    } catch (error) {
+      if (++this.#failures === FAILURES_BEFORE_WARNING)
+        this.#options.onWarning("Failed to check whether the host firewall drops pod traffic", {
+          error: messageOf(error),
+        });
+    }
+    return !isDeepStrictEqual(before, this.#problems);
+  }
+
+  #refreshProbes(): void {
+    const { clock, endpoints, interfaces, kernel } = this.#options;
+    if (clock.monotonicMs() < this.#probesExpireMs) return;
+    this.#probes = ([4, 6] as const).flatMap((family) => {
+      const local = [...endpoints.all()].flatMap(
+        ({ endpoint }) => parseCidr(endpoint[`ipv${family}_nets`][0] ?? "") ?? [],
+      );
+      if (local.length === 0) return [];
+      return podProbes({
+        family,
+        local,
+        remote: this.#anyRemote(family),
+        routes: kernel.routes.routes({ family }),
+        interfaces,
+      });
+    });
+    this.#probesExpireMs = clock.monotonicMs() + PROBES_MAX_AGE_MS;
+    this.#generation = undefined;
+  }
+
+  #anyRemote(family: Family): Cidr | undefined {
+    for (const cidrs of this.#remote.values()) {
+      const found = cidrs.map((text) => parseCidr(text)).find((cidr) => cidr?.family === family);
+      if (found !== undefined) return found;
+    }
+    return undefined;
+  }
+
+  #checkNftables(firewall: FirewallReader): readonly ProtectionProblem[] {
+    const generation = this.#options.kernel.nft.generation();
+    this.#refreshListing(firewall, generation);
+    if (generation !== this.#generation)
+      this.#nftProblems = this.#check(this.#listing.chains.flatMap((chain) => firewall.read(chain) ?? []));
+    this.#generation = generation;
+    return this.#nftProblems;
+  }
+
+  #refreshListing(firewall: FirewallReader, generation: number): void {
+    const { clock } = this.#options;
+    const startMs = clock.monotonicMs();
+    if (generation === this.#listing.generation || startMs < this.#listing.nextMs) return;
+    try {
+      const others = firewall
+        .list()
+        .filter(
+          (chain) =>
+            !SKIPPED_TABLES.test(chain.table) && !IPTABLES_CHAINS.some((known) => isDeepStrictEqual(known, chain)),
+        );
+      this.#listing.chains = [...IPTABLES_CHAINS, ...others];
+      this.#listing.generation = generation;
+      this.#generation = undefined;
+    } finally {
+      const endMs = clock.monotonicMs();
+      this.#listing.nextMs = endMs + Math.min(LISTING_PAUSE.maxMs, LISTING_PAUSE.factor * (endMs - startMs));
+    }
+  }
+
+  #check(chains: readonly ForwardChain[]): ProtectionProblem[] {
+    return chains.flatMap((chain) => {
+      const drop = findDrop(chain, this.#probes, SKIPPED_CHAINS);
+      return drop === undefined ? [] : [forwardingProblem(chain, drop, this.#options.config.interfacePrefixes)];
+    });
+  }
+}

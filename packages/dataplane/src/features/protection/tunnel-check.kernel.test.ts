@@ -1,0 +1,92 @@
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { test, type TestContext } from "node:test";
+import { kernelTests } from "@bulrush/netlink/testing";
+import type { ToDataplane } from "@bulrush/proto";
+import { startKernelDataplane, until } from "../../testing/kernel-dataplane.ts";
+import { KernelLab } from "../../testing/kernel-lab.ts";
+import { clusterRoute, encapsulation, IN_SYNC, tunnelEnd, workload } from "../../testing/messages.ts";
+import { MAC_A, ON } from "../../testing/vxlan-ends.ts";
+
+const node = (hostname: string, ipv4_addr: string): ToDataplane => ({
+  msg: "HostMetadataUpdate",
+  hostname,
+  ipv4_addr,
+  ipv6_addr: "",
+  asnumber: "",
+  labels: new Map(),
+});
+const NODE = node("oak", "192.168.7.1/24");
+const ownEnd = (host: string): ToDataplane => tunnelEnd("oak", `10.65.0.0, ${MAC_A}, ${host}`);
+
+function start(t: TestContext, settings: Readonly<Record<string, string>> = {}) {
+  const { send, status, stop } = startKernelDataplane({ FelixHostname: "oak", ...settings });
+  t.after(stop);
+  const problems = (): string =>
+    (status()?.protection.problems ?? [])
+      .map(({ kind, message, remedy }) => `${kind}: ${message}. ${remedy}`)
+      .join("\n");
+  return { send, problems };
+}
+
+kernelTests(import.meta.filename, () => {
+  const options = { timeout: 120_000 };
+  const lab = new KernelLab();
+  const exists = (device: string): boolean => spawnSync("ip", ["link", "show", device]).status === 0;
+
+  test("names each missing prerequisite of VXLAN until the device exists", options, async (t) => {
+    const { send, problems } = start(t);
+    await send(ON, IN_SYNC);
+    assert.equal(problems(), "", "a host with no Node and no pods needs no tunnel");
+    await send(node("oak", ""));
+    assert.match(
+      problems(),
+      /^TunnelUnavailable: VXLAN tunnel vxlan.calico .* Node oak has no IPv4 address.*InternalIP/,
+    );
+    await send(NODE);
+    assert.match(problems(), /has no IPv4 tunnel address.*tunnelAddresses/);
+    await send(ownEnd("192.168.9.9"));
+    assert.match(problems(), /no interface has the node address 192.168.9.9/);
+    lab.run("ip link add rival type vxlan id 4096 dstport 4789");
+    await send(ownEnd("192.168.7.1"));
+    assert.match(problems(), /EEXIST|exists/);
+    assert.equal(exists("vxlan.calico"), false);
+    lab.run("ip link del rival");
+    await until("the problem clears", () => problems() === "");
+    assert.equal(exists("vxlan.calico"), true);
+  });
+
+  test("does not report remote nodes that are joining or broken", options, async (t) => {
+    const { send, problems } = start(t);
+    const joining = [node("elm", ""), clusterRoute("10.65.1.0/26", { dst_node_name: "elm" })];
+    // The kernel refuses to replace a forwarding entry for a multicast MAC address.
+    const broken = tunnelEnd("fir", "10.65.2.0, 01:00:5e:00:00:01, 192.168.7.3");
+    await send(ON, NODE, ownEnd("192.168.7.1"), ...joining, broken, IN_SYNC);
+    assert.equal(problems(), "");
+  });
+
+  test("needs no IPv6 tunnel on an IPv4 node until a pod has an IPv6 address", options, async (t) => {
+    const { send, problems } = start(t);
+    await send(encapsulation({ vxlan_enabled: true, vxlan_enabled_v6: true }), NODE, ownEnd("192.168.7.1"), IN_SYNC);
+    assert.equal(problems(), "");
+    await send(workload("a", { ipv6_nets: ["fd65::1/128"] }));
+    assert.match(problems(), /vxlan-v6.calico .* has no IPv6 address/);
+  });
+
+  test("reports IPIP without kernel support or a tunnel address, until it is disabled", options, async (t) => {
+    const { send, problems } = start(t);
+    await send(encapsulation({ ipip_enabled: true }), NODE, IN_SYNC);
+    assert.match(problems(), exists("tunl0") ? /tunl0.*no IPv4 tunnel address/ : /tunl0.*modprobe ipip/);
+    await send(encapsulation());
+    assert.equal(problems(), "");
+  });
+
+  test("reports WireGuard without kernel support or a published key", options, async (t) => {
+    const { send, problems } = start(t, { WireguardEnabled: "true" });
+    await send(NODE, IN_SYNC);
+    assert.match(
+      problems(),
+      exists("wireguard.cali") ? /not encrypted.*public key/ : /not encrypted.*modprobe wireguard/,
+    );
+  });
+});
