@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { Browser, skipWithoutBrowser } from "../e2e/src/console/browser.ts";
+import { Browser, skipWithoutBrowser } from "../e2e/src/tests/console/browser.ts";
 import { convertResources, loadManifests } from "../packages/datastore/src/index.ts";
 import { formatValue } from "../packages/model/src/index.ts";
 import { bundleCalc } from "./bundle-calc.ts";

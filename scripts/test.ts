@@ -12,7 +12,7 @@ import { parseArgs } from "node:util";
 import { report } from "./test-reporter.ts";
 
 const isUnit = (file: string): boolean =>
-  file === "e2e/src/smoke.test.ts" || !(file.startsWith("e2e/") || file.endsWith(".slow.test.ts"));
+  file === "e2e/src/tests/smoke.test.ts" || !(file.startsWith("e2e/") || file.endsWith(".slow.test.ts"));
 
 /** Timeouts only catch hangs, so they leave room for an overloaded machine. Kernel tests mostly wait for packets. */
 const SUITES = new Map([

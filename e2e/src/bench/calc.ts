@@ -4,8 +4,9 @@ import { join } from "node:path";
 import { type CalcCase, calcCases, calcReference, type Figure } from "@bulrush/calc/bench";
 import { calibrateObjects } from "./calibrate-objects.ts";
 import type { Bench, BenchRow } from "./row.ts";
+import { REPOSITORY } from "../harness/paths.ts";
 
-const MAIN: string = join(import.meta.dirname, "..", "..", "..", "packages", "calc", "bench", "main.ts");
+const MAIN: string = join(REPOSITORY, "packages/calc/bench/main.ts");
 
 /** One run in a process of its own, on one core where that can be had: a true heap, and nobody beside it. */
 function runCase({ name }: CalcCase): readonly Figure[] {

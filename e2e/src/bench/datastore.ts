@@ -3,8 +3,9 @@ import { once } from "node:events";
 import { join } from "node:path";
 import { createInterface, type Interface } from "node:readline";
 import type { Bench, BenchRow } from "./row.ts";
+import { REPOSITORY } from "../harness/paths.ts";
 
-const PROGRAMS: string = join(import.meta.dirname, "..", "..", "..", "packages", "datastore", "bench");
+const PROGRAMS: string = join(REPOSITORY, "packages/datastore/bench");
 const SIZE = { pods: 100_000, policies: 10_000 } as const;
 const QUICK_SIZE = { pods: 10_000, policies: 1000 } as const;
 /**

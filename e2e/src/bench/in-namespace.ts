@@ -4,8 +4,9 @@ import { createInterface } from "node:readline";
 import { calcReference } from "@bulrush/calc/bench";
 import { calibrateObjects } from "./calibrate-objects.ts";
 import type { Bench, BenchRow } from "./row.ts";
+import { REPOSITORY } from "../harness/paths.ts";
 
-const MAIN: string = join(import.meta.dirname, "..", "..", "..", "packages", "dataplane", "bench", "main.ts");
+const MAIN: string = join(REPOSITORY, "packages/dataplane/bench/main.ts");
 
 /**
  * A network namespace: as root in the machine's user namespace where that is allowed, since `nft` needs it to send large

@@ -1,6 +1,6 @@
 import { parseArgs } from "node:util";
 import { messageOf } from "@bulrush/base";
-import { agentMemoryBench } from "./agent-memory.ts";
+import { agentMemoryBench } from "./agent-memory/bench.ts";
 import { calcBench } from "./calc.ts";
 import { connectionsBench } from "./connections.ts";
 import { datastoreBench } from "./datastore.ts";

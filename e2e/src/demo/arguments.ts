@@ -1,8 +1,7 @@
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
-
-const ROOT: string = join(import.meta.dirname, "..", "..", "..");
+import { REPOSITORY } from "../harness/paths.ts";
 
 const DEMO_DATASTORES = ["file", "kubernetes", "etcdv3"] as const;
 export type DemoDatastore = (typeof DEMO_DATASTORES)[number];
@@ -56,7 +55,7 @@ export function parseDemoArguments(args: readonly string[]): DemoArguments | "he
     if (datastore === undefined) return { wrong: `Unknown datastore '${values.datastore}'` };
     // npm runs scripts in the root of the clone; a relative path is meant from where the user stands.
     const base = process.env["INIT_CWD"] ?? process.cwd();
-    const path = values.file === undefined ? join(ROOT, "e2e", "demo") : resolve(base, values.file);
+    const path = values.file === undefined ? join(REPOSITORY, "e2e", "demo") : resolve(base, values.file);
     if (!existsSync(path)) return { wrong: `There is nothing at '${path}'` };
     return { once: values.once, json: values.output === "json", path, isSample: values.file === undefined, datastore };
   } catch (error) {

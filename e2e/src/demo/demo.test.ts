@@ -4,11 +4,12 @@ import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:f
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { skipWithoutKube } from "../kube/binaries.ts";
+import { skipWithoutKube } from "../harness/kube/binaries.ts";
 import { parseDemoArguments } from "./arguments.ts";
 import { checkSample, demo, demoWith, lastFlows, MAIN } from "./testing.ts";
+import { REPOSITORY } from "../harness/paths.ts";
 
-const SAMPLE: string = join(import.meta.dirname, "..", "..", "demo");
+const SAMPLE: string = join(REPOSITORY, "e2e/demo");
 
 test("parseDemoArguments() reads options and names what it does not know", () => {
   assert.deepEqual(parseDemoArguments(["--once", "-o", "json", "-f", SAMPLE]), {

@@ -1,8 +1,8 @@
 import { messageOf } from "@bulrush/base";
-import { kubeBinaries } from "../kube/binaries.ts";
-import { EtcdStore } from "../lab/etcd-store.ts";
-import { KubernetesStore } from "../lab/kubernetes-store.ts";
-import { directoryStore, type LabStore } from "../lab/store.ts";
+import { kubeBinaries } from "../harness/kube/binaries.ts";
+import { EtcdStore } from "../harness/lab/etcd-store.ts";
+import { KubernetesStore } from "../harness/lab/kubernetes-store.ts";
+import { directoryStore, type LabStore } from "../harness/lab/store.ts";
 import type { DemoDatastore } from "./arguments.ts";
 
 /** What is missing on this machine for a datastore, in one line; undefined when all is there. */

@@ -1,4 +1,4 @@
-import type { TriedFlow } from "../lab/session.ts";
+import type { TriedFlow } from "../harness/lab/session.ts";
 
 export interface TableStyle {
   readonly colour: boolean;

@@ -1,0 +1,325 @@
+import { join } from "node:path";
+import { must } from "@bulrush/base";
+import { convertResources } from "@bulrush/datastore";
+import { formatAddress, parseAddress } from "@bulrush/ip";
+import type { Resource, Update } from "@bulrush/model";
+import { openRouteConnection } from "@bulrush/netlink";
+import type { ServerAddress, TLSMaterial } from "@bulrush/sync-client";
+import type { KubeAdmin } from "../kube/kube-admin.ts";
+import { writeKubeconfig } from "../kube/kube-files.ts";
+import { ShippedRole } from "../kube/shipped-role.ts";
+import { CLIENT_NAME, SERVER_NAME, SYNC_PORT } from "../lab/cluster.ts";
+import { KubernetesStore, putObject } from "../lab/kubernetes-store.ts";
+import { LabNetwork } from "../lab/network.ts";
+import { type LabPlan, planLab } from "../lab/plan.ts";
+import { Prober } from "../lab/prober.ts";
+import { Program } from "../program.ts";
+import { type ClusterTls, issueClusterTls } from "./cluster-tls.ts";
+import { type ClusterNode, type NodeProcess, stopGracefully, whyNotReady } from "./node-process.ts";
+import type { PortForward } from "./port-forward.ts";
+import { TyphaView } from "./typha-view.ts";
+
+/** The API server's address, assigned to the fabric's loopback device. */
+const API_ADDRESS = "10.96.0.1";
+const WAIT_MS = 300_000;
+const LOOK_AGAIN_MS = 10_000;
+const DIRECTORY = "/run/bulrush-cluster";
+const KUBECONFIG = join(DIRECTORY, "kubeconfig");
+const SERVICE = { name: "calico-typha", namespace: "kube-system" } as const;
+const SERVICE_PORTS = [{ name: "calico-typha", port: SYNC_PORT, protocol: "TCP" }] as const;
+const HEALTH_PORTS = { "bulrush-typha": 9098, "bulrush-agent": 9099 } as const;
+
+type Env = Readonly<Record<string, string>>;
+
+/**
+ * Typhas and agents as plain processes on the lab's hosts, against a real API server. The chart, images and probes are
+ * covered by the real-cluster scenario.
+ *
+ * ```
+ *   kube-apiserver + etcd <── the test writes Nodes, pods, policies and Typha's EndpointSlice
+ *      ^ watch      ^ discovery
+ *    Typha <─mTLS─ agent ──> kernel of its host
+ *      ^── TyphaView: which sequence has each agent applied?
+ * ```
+ */
+export class ClusterWorld {
+  readonly network: LabNetwork;
+  readonly prober: Prober = new Prober();
+  readonly store: KubernetesStore;
+  /** The files that all running processes read. */
+  readonly tls: ClusterTls;
+  readonly #nodes: readonly ClusterNode[];
+  readonly #typhas = new Map<NodeProcess, TyphaView>();
+  /** By node name. */
+  readonly #agents = new Map<string, NodeProcess>();
+  #plan: LabPlan = { hosts: [], pods: [], aside: [] };
+  #serial = 0;
+
+  private constructor(network: LabNetwork, store: KubernetesStore, tls: ClusterTls, nodes: readonly string[]) {
+    this.network = network;
+    this.store = store;
+    this.tls = tls;
+    this.#nodes = nodes.map((name, i) => {
+      const address = must(parseAddress(`192.0.2.${i + 1}`), "an address");
+      const { namespace } = network.addHost({ name, addresses: [address] });
+      return { name, address: formatAddress(address), network: namespace };
+    });
+  }
+
+  /** Starts the API server and creates the named nodes, without Typhas or agents. Must run inside a lab. */
+  static async create(nodes: readonly string[]): Promise<ClusterWorld> {
+    const network = new LabNetwork();
+    const routes = openRouteConnection();
+    const device = must(routes.link("lo"), "a loopback device").index;
+    routes.write({ kind: "replace-address", address: { device, address: `${API_ADDRESS}/32` } });
+    routes.close();
+    const store = await KubernetesStore.start({ extraArgs: ["--bind-address=0.0.0.0"] });
+    const world = new ClusterWorld(network, store, await issueClusterTls(join(DIRECTORY, "tls")), nodes);
+    const { admin, files, port } = store.server;
+    const { token } = await ShippedRole.install(admin);
+    writeKubeconfig(KUBECONFIG, `https://${API_ADDRESS}:${port}`, files.caPem, token);
+    await admin.apply({ apiVersion: "v1", kind: "Namespace", metadata: { name: SERVICE.namespace } });
+    await admin.apply({ apiVersion: "v1", kind: "Service", metadata: SERVICE, spec: { ports: SERVICE_PORTS } });
+    await world.write([]);
+    return world;
+  }
+
+  get admin(): KubeAdmin {
+    return this.store.server.admin;
+  }
+
+  get plan(): LabPlan {
+    return this.#plan;
+  }
+
+  get typhas(): readonly NodeProcess[] {
+    return [...this.#typhas.keys()];
+  }
+
+  get agents(): readonly NodeProcess[] {
+    return [...this.#agents.values()];
+  }
+
+  /** The hosts as resources, for `sync`. */
+  nodeResources(): Resource[] {
+    return this.#nodes.map(({ name, address }) => ({
+      apiVersion: "v1",
+      kind: "Node",
+      metadata: { name, labels: { "kubernetes.io/os": "linux", "kubernetes.io/hostname": name } },
+      status: { addresses: [{ type: "InternalIP", address }] },
+    }));
+  }
+
+  /** Starts the Typhas and one agent per node with additional environment variables, and waits until all are ready. */
+  async start(typhas: number, env: Env = {}): Promise<void> {
+    await this.#addTyphas(typhas, env);
+    for (const node of this.#nodes) this.#startAgent(node, env);
+    await this.#waitUntilReady(this.agents);
+  }
+
+  /** Replaces the Typhas one at a time. Each new one is ready before an old one is drained. Needs a node without Typha. */
+  async rollTyphas(env: Env = {}): Promise<void> {
+    const previous = new Map(this.#typhas);
+    for (const [old, view] of previous) {
+      await this.#addTyphas(1, env);
+      this.#typhas.delete(old);
+      await this.#publishEndpoints();
+      await stopGracefully(old).finally(() => view.close());
+    }
+  }
+
+  /** Replaces the agents one at a time. */
+  async rollAgents(env: Env = {}): Promise<void> {
+    for (const old of this.agents) {
+      await stopGracefully(old);
+      await this.#waitUntilReady([this.#startAgent(old.node, env)]);
+    }
+  }
+
+  /**
+   * Writes these resources to the API server, as kubelets and users would, makes the pods' links, and waits until every
+   * Typha has them and every agent has them in its kernel.
+   */
+  async sync(resources: readonly Resource[]): Promise<void> {
+    await this.write(resources);
+    await this.settle();
+  }
+
+  /** The same without waiting for anybody. */
+  async write(resources: readonly Resource[]): Promise<void> {
+    const { updates, problems } = await this.store.sync([...this.nodeResources(), ...resources]);
+    if (problems.length > 0) throw new Error(problems.join("\n"));
+    this.#reshape(resources, updates);
+  }
+
+  /** Where agents find the Typhas now. */
+  servers(): readonly ServerAddress[] {
+    return this.typhas.map(({ node }) => ({ host: node.address, port: SYNC_PORT }));
+  }
+
+  /** With the certificate of an agent. */
+  async clientTls(): Promise<TLSMaterial> {
+    const [view] = this.#typhas.values();
+    return must(view, "a Typha").tls();
+  }
+
+  /** As `kubectl port-forward` for a Typha's admin API. The caller closes it. */
+  forward(typha: NodeProcess): Promise<PortForward> {
+    return must(this.#typhas.get(typha), "a Typha").forward();
+  }
+
+  /** What a Typha's admin API answers. */
+  async askTypha(typha: NodeProcess, path: string): Promise<unknown> {
+    return must(this.#typhas.get(typha), "a Typha").ask(path);
+  }
+
+  /** The KVs that the API server's present contents stand for. */
+  async #updates(): Promise<readonly Update[]> {
+    return convertResources(await this.store.list()).updates;
+  }
+
+  /**
+   * Waits until every Typha has what the API server has, and every agent has it in its kernel. What that is may change
+   * meanwhile, as endpoints of Typhas come and go: it is looked at again.
+   */
+  async settle(): Promise<void> {
+    let reached: readonly { readonly view: TyphaView; readonly sequence: number }[] = [];
+    await this.until("every Typha has it", async () => {
+      const updates = await this.#updates();
+      const views = [...this.#typhas.values()];
+      const looks = views.map(async (view) => ({ view, sequence: await view.reaches(updates, LOOK_AGAIN_MS) }));
+      // All of them end before the next look begins.
+      await Promise.allSettled(looks);
+      reached = await Promise.all(looks);
+      return undefined;
+    });
+    await this.until("every kernel has it", async () => {
+      const applied = new Set<string>();
+      for (const { view, sequence } of reached)
+        for (const host of await view.hostsThatApplied(sequence)) applied.add(host);
+      const late = [...this.#agents.keys()].filter((name) => !applied.has(name));
+      return late.length === 0 ? undefined : late.join(", ");
+    });
+  }
+
+  /** A pod's network, as a CNI plugin makes it. Its route is the agent's work. */
+  addPod(plan: LabPlan["pods"][number]): void {
+    const { namespace } = this.network.addPod(plan);
+    for (const { protocol, port } of plan.ports) this.prober.serve(namespace, protocol, port);
+  }
+
+  removePod(name: string): void {
+    const pod = this.network.pod(name);
+    if (pod === undefined) return;
+    this.prober.remove(pod.namespace);
+    this.network.removePod(name);
+  }
+
+  /** Polls until `holds` returns undefined instead of a reason. Fails at once if a Typha or an agent has exited. */
+  async until(what: string, holds: () => string | undefined | Promise<string | undefined>): Promise<void> {
+    for (const endMs = performance.now() + WAIT_MS; ; ) {
+      const exited = [...this.typhas, ...this.agents].find(({ program }) => !program.isRunning);
+      if (exited !== undefined) throw new Error(`${exited.name} exited unexpectedly\n${exited.program.logTail()}`);
+      const why = await Promise.resolve()
+        .then(holds)
+        .catch((error: unknown) => (error as Error).message);
+      if (why === undefined) return;
+      if (performance.now() > endMs)
+        throw new Error(`${this.logs()}\nNot so after ${WAIT_MS / 1000} s: ${what}: ${why}`);
+      await new Promise((resolve) => setTimeout(resolve, 50));
+    }
+  }
+
+  logs(): string {
+    return [...this.typhas, ...this.agents].map(({ name, program }) => `--- ${name}\n${program.logTail(8)}`).join("\n");
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all([...this.#typhas.values()].map((view) => view.close()));
+    await Promise.all([...this.agents, ...this.typhas].map(({ program }) => program.stop("SIGKILL")));
+    this.prober.close();
+    this.network.close();
+    await this.store.stop();
+  }
+
+  async #addTyphas(count: number, env: Env): Promise<void> {
+    for (let i = 0; i < count; i++) {
+      const free = this.#nodes.find((node) => !this.typhas.some((typha) => typha.node === node));
+      const typha = this.#spawn("bulrush-typha", must(free, "a node without Typha"), {
+        TYPHA_LOGFILEPATH: "none",
+        TYPHA_LOGSEVERITYSYS: "none",
+        TYPHA_HEALTHENABLED: "true",
+        TYPHA_CONNECTIONREBALANCINGMODE: "kubernetes",
+        TYPHA_CAFILE: this.tls.server.ca,
+        TYPHA_SERVERCERTFILE: this.tls.server.cert,
+        TYPHA_SERVERKEYFILE: this.tls.server.key,
+        TYPHA_CLIENTCN: CLIENT_NAME,
+        ...env,
+      });
+      this.#typhas.set(typha, new TyphaView(typha, this.tls.client));
+    }
+    await this.#waitUntilReady(this.typhas);
+    await this.#publishEndpoints();
+  }
+
+  #startAgent(node: ClusterNode, env: Env): NodeProcess {
+    const directory = join(DIRECTORY, node.name);
+    const agent = this.#spawn("bulrush-agent", node, {
+      FELIX_FELIXHOSTNAME: node.name,
+      FELIX_LOGFILEPATH: "none",
+      FELIX_LOGSEVERITYSYS: "none",
+      FELIX_HEALTHENABLED: "true",
+      FELIX_TYPHAK8SNAMESPACE: SERVICE.namespace,
+      FELIX_TYPHAK8SSERVICENAME: SERVICE.name,
+      FELIX_TYPHACAFILE: this.tls.client.ca,
+      FELIX_TYPHACERTFILE: this.tls.client.cert,
+      FELIX_TYPHAKEYFILE: this.tls.client.key,
+      FELIX_TYPHACN: SERVER_NAME,
+      FELIX_DEFAULTENDPOINTTOHOSTACTION: "ACCEPT",
+      FELIX_STATEDIR: join(directory, "state"),
+      FELIX_ADMINSOCKETPATH: join(directory, "agent.sock"),
+      FELIX_ENDPOINTSTATUSPATHPREFIX: directory,
+      FELIX_MTUFILE: join(directory, "mtu"),
+      ...env,
+    });
+    this.#agents.set(node.name, agent);
+    return agent;
+  }
+
+  #spawn(command: keyof typeof HEALTH_PORTS, node: ClusterNode, settings: Env): NodeProcess {
+    const name = `${command}-${++this.#serial}`;
+    const logFile = join(DIRECTORY, `${name}.log`);
+    const env = { DATASTORE_TYPE: "kubernetes", KUBECONFIG, ...settings };
+    const program = Program.start({ name: command, namespace: node.network, logFile, env });
+    return { name, node, program, logFile, healthPort: HEALTH_PORTS[command] };
+  }
+
+  async #waitUntilReady(processes: readonly NodeProcess[]): Promise<void> {
+    for (const process of processes) await this.until(`${process.name} is ready`, () => whyNotReady(process));
+  }
+
+  #reshape(resources: readonly Resource[], updates: readonly Update[]): void {
+    const plan = planLab([...this.nodeResources(), ...resources], updates);
+    const wanted = new Map(plan.pods.map((pod) => [pod.name, pod]));
+    for (const { plan: old } of this.network.pods)
+      if (JSON.stringify(wanted.get(old.name)) !== JSON.stringify(old)) this.removePod(old.name);
+    for (const pod of plan.pods) if (this.network.pod(pod.name) === undefined) this.addPod(pod);
+    this.#plan = plan;
+  }
+
+  /** The Service has no selector, so its EndpointSlice is written here. */
+  #publishEndpoints(): Promise<void> {
+    return putObject(this.admin, {
+      apiVersion: "discovery.k8s.io/v1",
+      kind: "EndpointSlice",
+      metadata: { ...SERVICE, labels: { "kubernetes.io/service-name": SERVICE.name } },
+      addressType: "IPv4",
+      ports: SERVICE_PORTS,
+      endpoints: this.typhas.map(({ node }) => ({
+        addresses: [node.address],
+        conditions: { ready: true },
+        nodeName: node.name,
+      })),
+    });
+  }
+}

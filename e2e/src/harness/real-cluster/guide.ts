@@ -1,0 +1,43 @@
+/** Runs the commands of docs/getting-started.md, so that the guide cannot drift from what works. */
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { progress } from "./cache.ts";
+import type { Cluster } from "./cluster.ts";
+import { REGISTRY, UPGRADE_TAG } from "./images.ts";
+import { quote } from "./sandbox.ts";
+import { REPOSITORY } from "../paths.ts";
+
+const STEPS = ["install", "install-networking", "verify", "policy", "upgrade", "uninstall"] as const;
+
+interface Block {
+  readonly step: string;
+  readonly script: string;
+  /** Lines that must occur in the output. */
+  readonly output: string[];
+}
+
+/** Code blocks that follow `<!-- test: STEP -->`. A block marked `output` belongs to the block before it. */
+function readBlocks(): Block[] {
+  const markdown = readFileSync(join(REPOSITORY, "docs/getting-started.md"), "utf8");
+  const blocks: Block[] = [];
+  for (const [, step = "", indent = "", body = ""] of markdown.matchAll(
+    /<!-- test: (\S+) -->\n+( *)```\w*\n(.*?)\n *```/gs,
+  )) {
+    const lines = body.split("\n").map((line) => line.slice(indent.length));
+    if (step === "output") blocks.at(-1)?.output.push(...lines);
+    else blocks.push({ step, script: lines.join("\n"), output: [] });
+  }
+  assert.deepEqual(new Set(blocks.map(({ step }) => step)), new Set(STEPS));
+  return blocks;
+}
+
+/** Runs the blocks of one step from the repository's root and checks their documented output. `flags` are appended. */
+export async function followGuide(cluster: Cluster, step: (typeof STEPS)[number], flags = ""): Promise<void> {
+  progress(`Guide: ${step} ${flags}`);
+  const prelude = `cd ${quote(REPOSITORY)}; export REGISTRY=${REGISTRY} TAG=${UPGRADE_TAG}`;
+  for (const { script, output } of readBlocks().filter((block) => block.step === step)) {
+    const actual = await cluster.controlPlane.shell(`${prelude}\n${script} ${flags}`);
+    for (const line of output) assert(actual.includes(line), `Expected "${line}" from:\n${script}\nGot:\n${actual}`);
+  }
+}

@@ -1,0 +1,69 @@
+/** Checks that a healthy install is quiet: no warning, no restart, no alert. */
+import assert from "node:assert/strict";
+import { join } from "node:path";
+import { progress } from "./cache.ts";
+import type { Cluster } from "./cluster.ts";
+import { eventually } from "./eventually.ts";
+import { BULRUSH_PODS, type Network } from "./install.ts";
+import { REPOSITORY } from "../paths.ts";
+
+/** Fails if a current Typha or agent pod has restarted or has logged anything but an info line. */
+export async function expectQuietLogs(cluster: Cluster): Promise<void> {
+  const lines = (await cluster.kubectl("logs", ...BULRUSH_PODS, "--tail=-1", "--prefix")).split("\n");
+  const warnings = lines.filter((line) => !line.includes('"level":"info"'));
+  assert(warnings.length === 0, `A healthy install logged:\n${warnings.join("\n")}`);
+  const restarts = await cluster.kubectl("get", "pods", ...BULRUSH_PODS, "--output=jsonpath={..restartCount}");
+  assert.match(restarts, /^0( 0)*$/, `Bulrush containers restarted: ${restarts}`);
+}
+
+/** In a default install Typha has no capability, and the agent has NET_ADMIN, plus DAC_OVERRIDE to install CNI plugins. */
+export async function expectMinimalCapabilities(cluster: Cluster, network: Network): Promise<void> {
+  // Bit numbers from linux/capability.h.
+  const agent = (1 << 12) | (network === "bulrush" ? 1 << 1 : 0);
+  for (const [workload, mask] of Object.entries({ "deployment/calico-typha": 0, "daemonset/bulrush-agent": agent })) {
+    const status = await cluster.kubectl("exec", "--namespace=kube-system", workload, "--", "cat", "/proc/1/status");
+    for (const set of ["CapEff", "CapBnd"]) assert.match(status, new RegExp(`^${set}:\\s0*${mask.toString(16)}$`, "m"));
+  }
+}
+
+/** Starts Prometheus with the chart's alert rules. It scrapes the current endpoints of the chart's metrics Services. */
+export async function startPrometheus(cluster: Cluster): Promise<void> {
+  // Debian builds Prometheus without Kubernetes service discovery.
+  const jobs = ["calico-typha", "bulrush-agent"].map(async (job) => {
+    const { items } = await cluster.get<{
+      items: { ports: [{ port: number }]; endpoints: { addresses: [string] }[] }[];
+    }>("endpointslices", "--namespace=kube-system", `--selector=kubernetes.io/service-name=${job}-metrics`);
+    const targets = items.flatMap(({ ports, endpoints }) =>
+      endpoints.map(({ addresses }) => `${addresses[0]}:${ports[0].port}`),
+    );
+    return { job_name: job, static_configs: [{ targets }] };
+  });
+  cluster.controlPlane.write("prometheus.yaml", {
+    global: { scrape_interval: "2s", evaluation_interval: "2s" },
+    rule_files: [join(REPOSITORY, "deploy/helm/bulrush/files/alerts.yaml")],
+    scrape_configs: await Promise.all(jobs),
+  });
+  cluster.controlPlane.daemon("prometheus", ["--config.file=prometheus.yaml", "--storage.tsdb.path=prometheus"]);
+}
+
+/** Waits for a 20-second window in which every pod was scraped and no alert was pending. None may ever have fired. */
+export async function expectNoAlerts(cluster: Cluster): Promise<void> {
+  progress("Checking Prometheus for alerts");
+  const query = async (expression: string): Promise<string[]> => {
+    const output = await cluster.controlPlane.run([
+      "promtool",
+      "query",
+      "instant",
+      "http://127.0.0.1:9090",
+      expression,
+    ]);
+    return output.split("\n").filter((line) => line !== "");
+  };
+  await eventually("Prometheus to scrape every pod with no pending alert", async () => {
+    const pods = (await cluster.kubectl("get", "pods", ...BULRUSH_PODS, "--output=name")).split("\n");
+    const scraped = await query("min_over_time(up[20s]) == 1 and up offset 20s");
+    assert.equal(scraped.length, pods.length, `only these targets are up: ${scraped.join()}`);
+    assert.deepEqual(await query("count_over_time(ALERTS[20s])"), []);
+  });
+  assert.deepEqual(await query('count_over_time(ALERTS{alertstate="firing"}[1h])'), []);
+}

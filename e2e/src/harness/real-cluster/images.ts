@@ -1,0 +1,215 @@
+/**
+ * Builds container images without a registry or a Docker daemon. The result is a containerd data directory with the
+ * images already unpacked, which each node clones with hard links.
+ */
+import {
+  cpSync,
+  globSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  realpathSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
+import { dirname, join, matchesGlob } from "node:path";
+import { execa } from "execa";
+import { parse } from "yaml";
+import { CACHE, cached, progress, withLock } from "./cache.ts";
+import { runtimePackages } from "./tools.ts";
+import { REPOSITORY } from "../paths.ts";
+
+/** Value for `image.repository`. Nothing is ever pulled from it. */
+export const REGISTRY = "registry.example.com/bulrush";
+/** A second tag of both images, for upgrades. */
+export const UPGRADE_TAG = "upgraded";
+/** Debian's static BusyBox under the name that the guide uses. Also serves as the pause image. */
+export const BUSYBOX_IMAGE = "docker.io/library/busybox:1.37";
+/** The name that the NetworkPolicy suite asks for. */
+const AGNHOST_IMAGE = "registry.k8s.io/e2e-test-images/agnhost:2.63.0";
+
+const DOCKERFILE = join(REPOSITORY, "deploy/docker/Dockerfile");
+const CA_BUNDLE = "/etc/ssl/certs/ca-certificates.crt";
+const KEPT_IMAGE_STORES = 3;
+/** A build adds about 15 intermediate images. Above this number the layer cache starts over. */
+const MAX_CACHED_LAYERS = 300;
+
+const run = execa({ timeout: 30 * 60_000, stdin: "ignore" });
+/** Command prefix that keeps mounts private and ends all descendants together with this process. */
+const CONTAINED = ["setpriv", "--pdeathsig=KILL", "unshare", "--mount-proc", "--pid", "--kill-child"];
+
+async function buildah(builder: string, ...args: string[]): Promise<string> {
+  const storage = [`--root=${builder}/storage`, `--runroot=${builder}/run`, "--storage-driver=overlay"];
+  return (await run`${CONTAINED} buildah ${storage} ${args}`).stdout;
+}
+
+/** Commits the image `name`: `from`, plus `files` (destination to source), plus `buildah config` flags. */
+async function assemble(
+  builder: string,
+  name: string,
+  from: string,
+  files: Record<string, string>,
+  config: string[],
+): Promise<void> {
+  const container = await buildah(builder, "from", "--pull-never", from);
+  for (const [destination, source] of Object.entries(files))
+    await buildah(builder, "copy", container, source, destination);
+  await buildah(builder, "config", ...config, container);
+  await buildah(builder, "commit", "--rm", container, `localhost/${name}`);
+}
+
+/** Builds equivalents of the Dockerfile's base images from Debian's packages and this machine's Node, npm and Go. */
+async function buildBaseImages(builder: string): Promise<void> {
+  const root = join(builder, "rootfs");
+  const slim = ["doc", "man", "locale", "info"].map((name) => `--dpkgopt=path-exclude=/usr/share/${name}/*`);
+  await run`${CONTAINED} mmdebstrap --variant=essential --include=libstdc++6 ${slim} bookworm ${root}`;
+  for (const name of ["npm", "npx"])
+    symlinkSync(`../lib/node_modules/npm/bin/${name}-cli.js`, join(root, "usr/local/bin", name));
+  const npm = join(realpathSync((await run`which npm`).stdout), "../..");
+  const files = {
+    "/": root,
+    "/usr/local/bin/node": process.execPath,
+    "/usr/local/lib/node_modules/npm": npm,
+    [CA_BUNDLE]: CA_BUNDLE,
+  };
+  const path = "--env=PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+  await assemble(builder, "node", "scratch", files, [path, `--env=NODE_EXTRA_CA_CERTS=${CA_BUNDLE}`]);
+  const go = { "/usr/local/go": (await run`go env GOROOT`).stdout };
+  await assemble(builder, "go", "localhost/node", go, [`${path}:/usr/local/go/bin`]);
+  rmSync(root, { recursive: true });
+}
+
+async function buildBusybox(builder: string): Promise<void> {
+  const root = join(builder, "busybox");
+  cpSync(join(await runtimePackages(), "bin/busybox"), join(root, "bin/busybox"));
+  mkdirSync(join(root, "tmp"));
+  for (const applet of (await run({ lines: true })`${root}/bin/busybox --list`).stdout)
+    if (applet !== "busybox") symlinkSync("busybox", join(root, "bin", applet));
+  await assemble(builder, "busybox", "scratch", { "/": root }, ["--env=PATH=/bin", "--cmd=sleep 2147483647"]);
+}
+
+/** Directory with buildah's storage: the base images and the layer cache. */
+function builderDirectory(): Promise<string> {
+  return cached("builder", [process.version], async (builder) => {
+    await buildBusybox(builder);
+    await buildBaseImages(builder);
+  });
+}
+
+/** The files that `docker build` would send, by path. Read once, so that the hash and the build see the same contents. */
+function readBuildContext(): Map<string, Buffer> {
+  const ignored = readFileSync(`${DOCKERFILE}.dockerignore`, "utf8").trim().split("\n");
+  const files = new Map<string, Buffer>();
+  const visit = (directory: string): void => {
+    for (const entry of readdirSync(join(REPOSITORY, directory), { withFileTypes: true })) {
+      const path = join(directory, entry.name);
+      if (ignored.some((pattern) => matchesGlob(path, pattern))) continue;
+      if (entry.isDirectory()) visit(path);
+      else if (entry.isFile()) files.set(path, readFileSync(join(REPOSITORY, path)));
+    }
+  };
+  visit("");
+  return files.set("Dockerfile", readFileSync(DOCKERFILE));
+}
+
+async function buildTarget(builder: string, context: string, target: string): Promise<void> {
+  progress(`Building the ${target} image`);
+  // buildah's default limits cannot be set without CAP_SYS_RESOURCE.
+  const openFiles = (await run`sh -c ${"ulimit -Hn"}`).stdout;
+  await buildah(
+    builder,
+    "build",
+    "--layers",
+    "--pull-never",
+    "--isolation=chroot",
+    `--ulimit=nofile=${openFiles}:${openFiles}`,
+    "--ulimit=nproc=4096:4096",
+    // npm and Go must trust what this machine trusts, for example behind a proxy.
+    `--volume=${CA_BUNDLE}:${CA_BUNDLE}:ro`,
+    "--build-arg=NODE_IMAGE=localhost/node",
+    "--build-arg=GO_IMAGE=localhost/go",
+    `--target=${target}`,
+    `--tag=localhost/${target}`,
+    context,
+  );
+}
+
+/** Exports the images, each with its list of names, and imports them into `cwd/containerd` with a temporary containerd. */
+async function unpack(builder: string, cwd: string, images: Record<string, string[]>): Promise<void> {
+  progress("Unpacking the images");
+  const imports: string[] = [];
+  for (const [image, [name, ...aliases]] of Object.entries(images)) {
+    // Unlike the OCI formats, a Docker archive is written without compression, which is several times faster.
+    await buildah(builder, "push", `localhost/${image}`, `docker-archive:${cwd}/${image}.tar:${name}`);
+    imports.push(
+      `images import ${image}.tar; rm ${image}.tar`,
+      ...aliases.map((alias) => `images tag ${name} ${alias}`),
+    );
+  }
+  const config = 'version = 2\ndisabled_plugins = ["io.containerd.grpc.v1.cri", "io.containerd.internal.v1.opt"]\n';
+  writeFileSync(join(cwd, "containerd.toml"), config);
+  const script = `
+    mount -t tmpfs tmpfs /run
+    containerd --config containerd.toml --root "$PWD/containerd" --log-level error &
+    images() { ctr --connect-timeout 2m --namespace k8s.io images "$@"; }
+    ${imports.join("\n")}
+    kill $! && wait`;
+  const env = { PATH: `${await runtimePackages()}/usr/bin:${process.env["PATH"]}` };
+  await run({ cwd, env })`${CONTAINED} sh -ec ${script}`;
+}
+
+async function pruneCaches(builder: string): Promise<void> {
+  const layers = (await buildah(builder, "images", "--all", "--quiet")).split("\n");
+  if (layers.length > MAX_CACHED_LAYERS) await buildah(builder, "rmi", "--prune");
+  const newestFirst = globSync(join(CACHE, "images-*")).toSorted((a, b) => statSync(b).mtimeMs - statSync(a).mtimeMs);
+  for (const store of newestFirst.slice(KEPT_IMAGE_STORES)) rmSync(store, { recursive: true });
+}
+
+/** Returns a containerd data directory with BusyBox and both Bulrush images, cached by the hash of the build context. */
+export async function buildImageStore(): Promise<string> {
+  const builder = await builderDirectory();
+  const chart = readFileSync(join(REPOSITORY, "deploy/helm/bulrush/Chart.yaml"), "utf8");
+  const tags = [(parse(chart) as { appVersion: string }).appVersion, UPGRADE_TAG];
+  const files = readBuildContext();
+  const store = await cached("images", [builder, REGISTRY, BUSYBOX_IMAGE, ...tags, ...[...files].flat()], (directory) =>
+    withLock("buildah", async () => {
+      const context = join(directory, "context");
+      for (const [path, contents] of files) {
+        mkdirSync(dirname(join(context, path)), { recursive: true });
+        writeFileSync(join(context, path), contents);
+      }
+      const images: Record<string, string[]> = { busybox: [BUSYBOX_IMAGE] };
+      for (const target of ["typha", "agent"]) {
+        await buildTarget(builder, context, target);
+        images[target] = tags.map((tag) => `${REGISTRY}/bulrush-${target}:${tag}`);
+      }
+      await unpack(builder, directory, images);
+      rmSync(context, { recursive: true });
+      await pruneCaches(builder);
+    }),
+  );
+  return join(store, "containerd");
+}
+
+/** Gives a node its own copy of an image store. Layers are immutable and shared; only the databases are copied. */
+export async function cloneImageStore(store: string, destination: string): Promise<void> {
+  await run`cp --archive --link ${store} ${destination}`;
+  await run({ cwd: store })`cp --remove-destination --parents ${globSync("*/*.db", { cwd: store })} ${destination}`;
+}
+
+/** Returns an image archive, for `ctr images import`, around a static `agnhost` binary. */
+export async function buildAgnhostArchive(binary: string): Promise<string> {
+  const builder = await builderDirectory();
+  const directory = await cached("agnhost", [binary, AGNHOST_IMAGE], (target) =>
+    withLock("buildah", async () => {
+      await assemble(builder, "agnhost", "localhost/busybox", { "/agnhost": binary }, [
+        '--entrypoint=["/agnhost"]',
+        "--cmd=pause",
+      ]);
+      await buildah(builder, "push", "localhost/agnhost", `docker-archive:${target}/image.tar:${AGNHOST_IMAGE}`);
+    }),
+  );
+  return join(directory, "image.tar");
+}

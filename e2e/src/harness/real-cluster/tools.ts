@@ -1,0 +1,135 @@
+/** Third-party programs for the real cluster. Each function installs into the cache on first use. */
+import { existsSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { delimiter, join } from "node:path";
+import { execa } from "execa";
+import { goEnvironment, kubeBinaries, TOOLS_DIRECTORY } from "../kube/binaries.ts";
+import { cached, progress, withLock } from "./cache.ts";
+import { REPOSITORY } from "../paths.ts";
+
+export const KUBERNETES_VERSION = "1.34.3";
+
+const install = execa({ timeout: 40 * 60_000, stdin: "ignore" });
+
+function isOnPath(program: string): boolean {
+  return (process.env["PATH"] ?? "").split(delimiter).some((directory) => existsSync(join(directory, program)));
+}
+
+/** Installs a conda-forge package and returns its `bin` directory. */
+async function condaPackage(name: string, version: string): Promise<string> {
+  const directory = await cached(name, [version], async (target) => {
+    if (!isOnPath("micromamba"))
+      throw new Error(
+        `Cannot install ${name} ${version} from conda-forge: micromamba is not on PATH. ` +
+          "Install it (https://mamba.readthedocs.io), then run `npm run setup:cluster`.",
+      );
+    await withLock(
+      "micromamba",
+      () => install`micromamba create -qy -p ${target}/env --override-channels -c conda-forge ${name}=${version}`,
+    );
+  });
+  return join(directory, "env", "bin");
+}
+
+/** Path of `helm`. Does not need root. */
+export async function helmBinary(): Promise<string> {
+  return join(await condaPackage("kubernetes-helm", "4.2.0"), "helm");
+}
+
+/** Path of Helm 3, which the chart also supports. Does not need root. */
+export async function helm3Binary(): Promise<string> {
+  return join(await condaPackage("kubernetes-helm", "3.19.0"), "helm");
+}
+
+/** Directory with the kubelet, kube-proxy and the control plane's programs. Does not need root. */
+export function kubernetesDirectory(): Promise<string> {
+  return condaPackage("kubernetes-server", KUBERNETES_VERSION);
+}
+
+/** Path of `kubectl`. Does not need root. */
+export async function kubectlBinary(): Promise<string> {
+  return join(await condaPackage("kubernetes-client", KUBERNETES_VERSION), "kubectl");
+}
+
+/** Paths of `prometheus` and `promtool`. Does not need root. */
+export async function prometheusBinaries(): Promise<{ prometheus: string; promtool: string }> {
+  // conda-forge has no promtool. Debian 13 moved it into a package of its own.
+  const packages = ["?or(?exact-name(prometheus),?exact-name(promtool))"];
+  const bin = join(await unpackedDebianPackages("prometheus", packages), "usr/bin");
+  return { prometheus: join(bin, "prometheus"), promtool: join(bin, "promtool") };
+}
+
+/** Programs that must be installed system-wide, and their Debian packages. None of them starts a service. */
+const SYSTEM_PROGRAMS = {
+  buildah: "buildah",
+  ip: "iproute2",
+  iptables: "iptables",
+  mmdebstrap: "mmdebstrap",
+  nft: "nftables",
+};
+
+async function installSystemPrograms(): Promise<void> {
+  const missing = Object.entries(SYSTEM_PROGRAMS).flatMap(([program, name]) => (isOnPath(program) ? [] : [name]));
+  if (missing.length === 0) return;
+  progress(`Installing Debian packages: ${missing.join(" ")}`);
+  const apt = install({ env: { DEBIAN_FRONTEND: "noninteractive" } });
+  await withLock("apt", async () => {
+    await apt`apt-get update -qq`;
+    await apt`apt-get install -qqy -o DPkg::Lock::Timeout=600 --no-install-recommends ${missing}`;
+  });
+}
+
+/**
+ * Root directory of the unpacked container runtime, CNI plugins and BusyBox. Installing these packages instead would
+ * start containerd on the machine and conflict with Docker's packages.
+ */
+export function runtimePackages(): Promise<string> {
+  const packages = ["containerd", "runc", "containernetworking-plugins", "busybox-static"];
+  return unpackedDebianPackages("runtime", packages);
+}
+
+function unpackedDebianPackages(name: string, packages: readonly string[]): Promise<string> {
+  return cached(name, packages, async (cwd) => {
+    await withLock("apt", async () => {
+      if (process.getuid?.() === 0) await install`apt-get update -qq`;
+      await install({ cwd })`apt-get download ${packages}`;
+    });
+    for (const archive of readdirSync(cwd)) {
+      await install({ cwd })`dpkg-deb --extract ${archive} .`;
+      rmSync(join(cwd, archive));
+    }
+  });
+}
+
+/**
+ * Installs everything that a cluster needs and returns the directories to prepend to PATH.
+ *
+ * @throws Error without root, apt-get, Go or micromamba.
+ */
+export async function installClusterTools(): Promise<string[]> {
+  if (process.getuid?.() !== 0 || !isOnPath("apt-get"))
+    throw new Error("Cannot set up the real cluster: it needs root on Debian or a derivative.");
+  const clients = [await helmBinary(), await kubectlBinary(), (await prometheusBinaries()).prometheus];
+  const kubernetes = await kubernetesDirectory();
+  await installSystemPrograms();
+  const runtime = await runtimePackages();
+  await install({ cwd: REPOSITORY, stderr: "inherit" })`npm run --silent setup:kube`;
+  return [
+    // First, because etcd's directory has a kube-apiserver of another version.
+    kubernetes,
+    ...[...clients, kubeBinaries().etcd].map((file) => join(file, "..")),
+    join(runtime, "usr/bin"),
+    join(runtime, "usr/sbin"),
+  ];
+}
+
+/** Directory with Kubernetes' NetworkPolicy suite (`netpol.test`), `ginkgo` and `agnhost`, built from Go modules. */
+export function conformanceTools(): Promise<string> {
+  const cwd = join(TOOLS_DIRECTORY, "conformance");
+  const sources = readdirSync(cwd).map((file) => readFileSync(join(cwd, file)));
+  return cached("conformance", sources, async (directory) => {
+    const go = install({ cwd, env: goEnvironment() });
+    const flags = ["-trimpath", "-ldflags=-s -w"];
+    await go`go build ${flags} -o ${directory}/ tool`;
+    await go`go test ${flags} -vet=off -c -o ${directory}/netpol.test .`;
+  });
+}

@@ -1,4 +1,0 @@
-import { datastoreDegraded } from "../datastore-degraded.ts";
-import { scenarioTest } from "./scenario-test.ts";
-
-scenarioTest(datastoreDegraded);

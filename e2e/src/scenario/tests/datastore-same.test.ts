@@ -1,4 +1,0 @@
-import { datastoreSame } from "../datastore-same.ts";
-import { scenarioTest } from "./scenario-test.ts";
-
-scenarioTest(datastoreSame);

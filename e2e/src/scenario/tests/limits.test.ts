@@ -1,4 +1,0 @@
-import { limits } from "../limits.ts";
-import { scenarioTest } from "./scenario-test.ts";
-
-scenarioTest(limits);

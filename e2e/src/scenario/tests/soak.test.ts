@@ -1,4 +1,0 @@
-import { soak } from "../soak.ts";
-import { scenarioTest } from "./scenario-test.ts";
-
-scenarioTest(soak);

@@ -1,0 +1,97 @@
+import { parseArgs } from "node:util";
+import { isInsideLab, labSignal, prepareLab, runInsideLab } from "../harness/lab/enter.ts";
+import { NETWORKS } from "../harness/real-cluster/install.ts";
+import { SCENARIOS } from "./registry.ts";
+import { type Scenario, skipReason } from "./scenario.ts";
+
+/** Exit code of a skipped test, as in Automake and Meson. */
+const EXIT_SKIPPED = 77;
+
+const HELP = `Usage: npm run e2e -- NAME [--quick | --minutes N | --steps N] [--network X] [--seed N]
+       npm run e2e -- --list
+
+Runs one scenario with real processes, network namespaces and packets. The last line of output is the result as JSON.
+
+  --quick      Run the short form, as \`npm run test:e2e\` does
+  --minutes N  Duration of a long-running scenario (datastore-churn: 3, soak: 10)
+  --steps N    Number of steps or rounds (datastore-same: 1000, agent-chaos: 8)
+  --network X  Run real-cluster or conformance on one pod network: ${NETWORKS.join(", ")}
+  --seed N     Seed for random choices (default: BULRUSH_SEED, or 1)
+
+Exit codes: 0 passed, 1 failed, 2 invalid usage, 77 skipped because a prerequisite is missing.
+`;
+
+function list(): string {
+  const width = Math.max(...SCENARIOS.map(({ name }) => name.length));
+  return SCENARIOS.map(({ name, summary }) => `${name.padEnd(width)}  ${summary}\n`).join("");
+}
+
+const { values, positionals } = parseArgs({
+  allowPositionals: true,
+  options: {
+    list: { type: "boolean", default: false },
+    quick: { type: "boolean", default: false },
+    minutes: { type: "string" },
+    network: { type: "string" },
+    seed: { type: "string", default: process.env["BULRUSH_SEED"] ?? "1" },
+    steps: { type: "string" },
+    help: { type: "boolean", short: "h", default: false },
+  },
+});
+const scenario = SCENARIOS.find(({ name }) => name === positionals[0]);
+const network = NETWORKS.find((name) => name === values.network);
+if (values.list || values.help) {
+  process.stdout.write(values.list ? list() : HELP);
+} else if (scenario === undefined) {
+  process.stderr.write(
+    `${positionals[0] === undefined ? "Name a scenario" : `There is no scenario '${positionals[0]}'`}:\n${list()}`,
+  );
+  process.exitCode = 2;
+} else if (values.minutes !== undefined && !(Number(values.minutes) > 0)) {
+  process.stderr.write(`--minutes is '${values.minutes}', expected a number above 0\n`);
+  process.exitCode = 2;
+} else if (values.steps !== undefined && !(Number(values.steps) > 0)) {
+  process.stderr.write(`--steps is '${values.steps}', expected a number above 0\n`);
+  process.exitCode = 2;
+} else if (!/^\d+$/.test(values.seed)) {
+  process.stderr.write(`--seed is '${values.seed}', expected a non-negative integer\n`);
+  process.exitCode = 2;
+} else if (values.network !== network) {
+  process.stderr.write(`--network is '${values.network}', expected one of ${NETWORKS.join(", ")}\n`);
+  process.exitCode = 2;
+} else if (isInsideLab()) {
+  prepareLab();
+  // This process is PID 1 of the lab, so every process of the scenario ends with it.
+  labSignal().addEventListener("abort", () => process.exit(1));
+  process.exit(await run(scenario));
+} else {
+  const skipped = skipReason(scenario);
+  if (skipped === false) process.exit(await (scenario.outsideLab === true ? run(scenario) : runInsideLab()));
+  process.stdout.write(`${JSON.stringify({ scenario: scenario.name, skipped })}\n`);
+  process.exitCode = EXIT_SKIPPED;
+}
+
+/** Runs a scenario in this process, prints its result and returns the exit code. */
+async function run(scenario: Scenario): Promise<number> {
+  const seed = Number(values.seed);
+  process.env["BULRUSH_SEED"] = values.seed;
+  process.stderr.write(`Running ${scenario.name} with --seed ${seed}\n`);
+  const startedMs = performance.now();
+  try {
+    const figures = await scenario.run({
+      seed,
+      quick: values.quick,
+      ...(values.steps !== undefined && { steps: Number(values.steps) }),
+      ...(values.minutes !== undefined && { minutes: Number(values.minutes) }),
+      ...(network !== undefined && { network }),
+      progress: (text) => process.stderr.write(`${text}\n`),
+    });
+    const seconds = Math.round((performance.now() - startedMs) / 100) / 10;
+    process.stdout.write(`${JSON.stringify({ scenario: scenario.name, passed: true, seed, ...figures, seconds })}\n`);
+    return 0;
+  } catch (error) {
+    process.stderr.write(`${(error as Error).message}\n`);
+    process.stdout.write(`${JSON.stringify({ scenario: scenario.name, passed: false, seed })}\n`);
+    return 1;
+  }
+}

@@ -1,0 +1,93 @@
+import { progress } from "../harness/real-cluster/cache.ts";
+import type { Cluster } from "../harness/real-cluster/cluster.ts";
+import { followGuide } from "../harness/real-cluster/guide.ts";
+import {
+  expectMinimalCapabilities,
+  expectNoAlerts,
+  expectQuietLogs,
+  startPrometheus,
+} from "../harness/real-cluster/health.ts";
+import {
+  addNodes,
+  install,
+  NETWORKS,
+  type Network,
+  skipWithoutRoot,
+  waitForRollout,
+} from "../harness/real-cluster/install.ts";
+import {
+  drainTyphaNode,
+  enforce,
+  rebootUnderTraffic,
+  uninstall,
+  upgradeUnderTraffic,
+} from "../harness/real-cluster/lifecycle.ts";
+import type { ProxyMode } from "../harness/real-cluster/node.ts";
+import { expectKubeletProbes } from "../harness/real-cluster/traffic.ts";
+import { withCluster } from "../harness/real-cluster/with-cluster.ts";
+import { deployWorkloads } from "../harness/real-cluster/workloads.ts";
+import type { Scenario } from "./scenario.ts";
+
+/** Checks every path and the kubelet's probes under each policy. Returns the number of paths checked. */
+async function checkPolicies(cluster: Cluster, mode: ProxyMode): Promise<number> {
+  await Promise.all(cluster.nodes.map((node) => node.setProxyMode(mode)));
+  let paths = 0;
+  for (const policy of ["none", "deny", "allow"] as const) {
+    progress(`Checking traffic: policy ${policy}, kube-proxy in ${mode} mode`);
+    paths += await enforce(cluster, policy);
+    await expectKubeletProbes(cluster);
+  }
+  return paths;
+}
+
+async function shortInstall(cluster: Cluster, network: Network): Promise<Record<string, number>> {
+  await addNodes(cluster, network, 2);
+  await install(cluster, network);
+  await deployWorkloads(cluster);
+  const paths = await checkPolicies(cluster, "iptables");
+  await uninstall(cluster, network);
+  return { paths };
+}
+
+async function fullLifecycle(cluster: Cluster, network: Network): Promise<Record<string, number>> {
+  await addNodes(cluster, network, 1);
+  await install(cluster, network);
+  await expectMinimalCapabilities(cluster, network);
+  await followGuide(cluster, "policy");
+
+  await addNodes(cluster, network, 1);
+  await deployWorkloads(cluster);
+  await waitForRollout(cluster);
+  let paths = await checkPolicies(cluster, "iptables");
+  await expectQuietLogs(cluster);
+
+  // Our networking must gate pods without being asked to.
+  const gate = network === "bulrush" ? "" : " --set cniGate.enabled=true";
+  const upgradeConnections = await upgradeUnderTraffic(cluster, `--set monitoring.enabled=true${gate}`);
+  await startPrometheus(cluster);
+  paths += await checkPolicies(cluster, "nftables");
+  await expectNoAlerts(cluster);
+  await expectQuietLogs(cluster);
+
+  await drainTyphaNode(cluster);
+  const rebootConnections = await rebootUnderTraffic(cluster, 3);
+  await uninstall(cluster, network);
+  return { paths, upgradeConnections, rebootConnections };
+}
+
+export const realCluster: Scenario = {
+  name: "real-cluster",
+  summary:
+    "the getting-started guide on a real Kubernetes cluster: install, enforce, upgrade, drain, reboot, uninstall",
+  outsideLab: true,
+  skip: skipWithoutRoot,
+  async run({ quick, network: selected = quick ? "bulrush" : undefined }) {
+    const figures: Record<string, number> = {};
+    for (const network of selected === undefined ? NETWORKS : [selected]) {
+      progress(`Network: ${network}`);
+      const counts = await withCluster((cluster) => (quick ? shortInstall : fullLifecycle)(cluster, network));
+      for (const [name, count] of Object.entries(counts)) figures[`${network}.${name}`] = count;
+    }
+    return figures;
+  },
+};

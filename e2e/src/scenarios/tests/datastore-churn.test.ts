@@ -1,0 +1,4 @@
+import { datastoreChurn } from "../datastore-churn/scenario.ts";
+import { scenarioTest } from "./scenario-test.ts";
+
+scenarioTest(datastoreChurn);

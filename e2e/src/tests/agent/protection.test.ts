@@ -1,0 +1,147 @@
+import assert from "node:assert/strict";
+import { execSync, spawnSync } from "node:child_process";
+import { join } from "node:path";
+import { after, before, test } from "node:test";
+import { setTimeout } from "node:timers/promises";
+import { must } from "@bulrush/base";
+import { getInside } from "../../harness/cluster/namespace-http.ts";
+import { ADMIN_URL } from "../../harness/lab/cluster.ts";
+import { labTests } from "../../harness/lab/lab-test.ts";
+import { LabSession } from "../../harness/lab/session.ts";
+import { writeManifest } from "../../harness/lab/write-manifest.ts";
+import { guardedWorld, WORK_DIR } from "../../harness/lab/guarded-fixture.ts";
+import { CTL } from "../../harness/paths.ts";
+
+const MANIFESTS = join(WORK_DIR, "manifests");
+const SOCKET = ["--socket", join(WORK_DIR, "state-host-a", "agent.sock")];
+/** A flow that policy denies. */
+const FLOW = ["--from", "10.65.1.12", "--to", "10.65.1.10", "--port", "80"];
+const HEALTH_PORT = 9099;
+const METRICS_PORT = 9091;
+
+const ctl = (...words: string[]) =>
+  spawnSync(process.execPath, ["--conditions=bulrush-source", CTL, ...words], { encoding: "utf8" });
+const wait = (seconds: number) => ctl("wait", "-f", MANIFESTS, "--admin", ADMIN_URL, "--timeout", String(seconds));
+const explain = (...more: string[]): string => ctl("explain", "--agent", ...FLOW, ...SOCKET, ...more).stdout;
+
+async function until<T>(read: () => T | Promise<T>, holds: (value: T) => boolean): Promise<T> {
+  const deadlineMs = performance.now() + 90_000;
+  for (; ; await setTimeout(100)) {
+    const value = await read();
+    if (holds(value)) return value;
+    assert.ok(performance.now() < deadlineMs, `Timed out; last value: ${JSON.stringify(value)}`);
+  }
+}
+
+labTests(import.meta.filename, () => {
+  const options = { timeout: 300_000 };
+  let session: LabSession;
+  const host = () => must(session.cluster.network.host("host-a"), "host-a").namespace;
+  const onHost = (command: string): void => void host().run(() => execSync(command));
+  const log = (): string => session.cluster.agent("host-a").logTail(1000);
+  const metrics = async (): Promise<string> => (await getInside(host(), METRICS_PORT, "/metrics")).text;
+  const readiness = async (code: number): Promise<string> =>
+    (
+      await until(
+        () => getInside(host(), HEALTH_PORT, "/readiness"),
+        ({ status }) => status === code,
+      )
+    ).text;
+  const waitFails = (pattern: RegExp) =>
+    until(
+      () => wait(0),
+      ({ status, stderr }) => status === 1 && pattern.test(stderr),
+    );
+
+  before(async () => {
+    writeManifest(join(MANIFESTS, "world.json"), guardedWorld());
+    session = await LabSession.start({
+      workDir: WORK_DIR,
+      manifestDir: MANIFESTS,
+      agentEnv: { FELIX_PROMETHEUSMETRICSENABLED: "true" },
+    });
+    await session.refresh();
+  });
+  after(() => session.stop());
+
+  test("a healthy node reports all its pods as protected", options, async () => {
+    assert.match(await readiness(200), /In sync; ([1-9]) of \1 local pods protected/);
+    assert.match(wait(90).stdout, new RegExp(`; ${session.plan.pods.length} pods protected`));
+    assert.match(explain(), /^deny /);
+    assert.doesNotMatch(log(), /Protection problem/);
+  });
+
+  test("a FORWARD drop policy is reported everywhere until its remedy is run", options, async () => {
+    onHost("iptables-nft -P FORWARD DROP");
+    const text = await readiness(503);
+    const problem = /ForwardingBlocked.*ip filter FORWARD.*`(iptables-nft -A FORWARD .*)`/;
+    const { stderr } = await waitFails(/Node host-a: /);
+    for (const output of [text, stderr, explain(), ctl("endpoints", ...SOCKET).stdout, log()])
+      assert.match(output, problem);
+    assert.match(await metrics(), /^bulrush_agent_protection_problems\{kind="ForwardingBlocked"\} 1$/m);
+    assert.equal((await getInside(host(), HEALTH_PORT, "/liveness")).status, 200);
+
+    onHost(must(problem.exec(text)?.[1], "the remedy"));
+    await readiness(200);
+    assert.equal(wait(90).status, 0);
+    assert.match(await metrics(), /^bulrush_agent_protection_problems\{kind="ForwardingBlocked"\} 0$/m);
+    assert.deepEqual(log().match(/Protection problem \w+/g), [
+      "Protection problem detected",
+      "Protection problem resolved",
+    ]);
+  });
+
+  test("IPVS mode makes flows unprotected, and a restarted Typha hears of it", options, async () => {
+    onHost("ip link add kube-ipvs0 type bridge");
+    assert.match(await readiness(503), /0 of \d local pods protected\. UnsupportedProxyMode: .*Switch kube-proxy/);
+    assert.match(explain(), /^unprotected .*policy would deny/);
+    assert.partialDeepStrictEqual(JSON.parse(explain("-o", "json")), {
+      verdict: "unprotected",
+      policyVerdict: "deny",
+      problems: [{ kind: "UnsupportedProxyMode" }],
+    });
+    await session.cluster.typha.stop("SIGKILL");
+    session.cluster.startTypha();
+    await session.refresh();
+    assert.match(wait(0).stderr, /Node host-a: UnsupportedProxyMode/);
+    onHost("ip link del kube-ipvs0");
+    await readiness(200);
+  });
+
+  test("a running pod with no interface on its node is named everywhere", options, async () => {
+    const pod = {
+      apiVersion: "v1",
+      kind: "Pod",
+      metadata: { name: "detached", namespace: "world", labels: { role: "server" } },
+      spec: { nodeName: "host-a", containers: [{ name: "app", image: "app" }] },
+      status: { phase: "Running", podIP: "10.65.1.50" },
+    };
+    // Without a refresh the lab creates no veth for the pod.
+    writeManifest(join(MANIFESTS, "detached.json"), [pod]);
+    const problem = /UnprotectedPod: .*world\/detached/;
+    assert.match(await readiness(503), problem);
+    assert.match((await waitFails(/Node host-a: /)).stderr, problem);
+    assert.match(ctl("endpoints", ...SOCKET).stdout, /^world\/detached .* unprotected$/m);
+    const { stdout } = ctl(
+      "explain",
+      "--agent",
+      "--from",
+      "10.65.1.12",
+      "--to",
+      "10.65.1.50",
+      "--port",
+      "80",
+      ...SOCKET,
+    );
+    assert.match(stdout, /^unprotected /);
+    assert.match(stdout, problem);
+    assert.match(explain(), /^deny /);
+    await session.refresh();
+    await readiness(200);
+  });
+
+  test("wait names a Node whose agent has stopped", options, async () => {
+    await session.cluster.agent("host-a").stop();
+    await waitFails(/No agent is connected from host-a\./);
+  });
+});

@@ -1,0 +1,77 @@
+/** Renders the chart with the real Helm. */
+import assert from "node:assert/strict";
+import { join } from "node:path";
+import type { V1Container, V1PodSpec } from "@kubernetes/client-node";
+import { execa } from "execa";
+import { parseAllDocuments } from "yaml";
+import type { KubeObject } from "../../harness/kube/kube-admin.ts";
+import { helm3Binary, helmBinary } from "../../harness/real-cluster/tools.ts";
+import { REPOSITORY } from "../../harness/paths.ts";
+
+export const DEPLOY: string = join(REPOSITORY, "deploy");
+export const CHART: string = join(DEPLOY, "helm", "bulrush");
+
+export const HELM_VERSIONS: ReadonlyMap<string, () => Promise<string>> = new Map([
+  ["Helm 3", helm3Binary],
+  ["Helm 4", helmBinary],
+]);
+
+/** Helm arguments that together reach every optional part of the chart that needs no third-party CRD. */
+export const VARIANTS: Readonly<Record<string, readonly string[]>> = {
+  defaults: [],
+  networking: ["--set=networking.enabled=true,networking.mtu=1400,monitoring.enabled=true,typha.replicas=3"],
+  "AWS VPC": ["--set=agent.policyOnly=true,agent.interfacePrefix=eni,cniGate.enabled=true,certs.from=existing"],
+  WireGuard: ["--set=agent.wireguard=true,typha.autoscaler.enabled=true,crds.apiGroup=crd.projectcalico.org/v1"],
+};
+
+/** Output of `helm template`, by default for kube-system. Rejects with execa's error if Helm fails. */
+export async function template(args: readonly string[], helm: () => Promise<string> = helmBinary): Promise<string> {
+  const defaults = ["--namespace=kube-system", "--kube-version=1.29.0"];
+  return (await execa(await helm(), ["template", "bulrush", CHART, ...defaults, ...args])).stdout;
+}
+
+/** The rendered objects, including hooks and the DaemonSet that the cleanup hook creates. */
+export async function render(args: readonly string[] = [], helm?: () => Promise<string>): Promise<KubeObject[]> {
+  const objects = parseObjects(await template(args, helm));
+  return [...objects, ...objects.flatMap((object) => parseObjects(dataOf(object)["daemonset.yaml"] ?? ""))];
+}
+
+/** Parses a YAML stream. Throws on errors that Helm tolerates, such as duplicate keys. */
+export function parseObjects(text: string): KubeObject[] {
+  return parseAllDocuments(text).flatMap((document) => {
+    assert.deepEqual(document.errors, []);
+    return (document.toJS() as KubeObject | null) ?? [];
+  });
+}
+
+/** Throws if there is no such object. */
+export function find(objects: readonly KubeObject[], kind: string, name: string): KubeObject {
+  return objects.find((one) => one.kind === kind && one.metadata.name === name) ?? assert.fail(`No ${kind} ${name}`);
+}
+
+/** The `data` of a ConfigMap or Secret; empty for other kinds. */
+export function dataOf(object: KubeObject): Readonly<Record<string, string>> {
+  return (object["data"] ?? {}) as Record<string, string>;
+}
+
+/** The pod spec of every workload and Pod, by object name. */
+export function podsOf(objects: readonly KubeObject[]): ReadonlyMap<string, V1PodSpec> {
+  const workloads = objects.filter(({ kind }) => ["Deployment", "DaemonSet", "Job", "Pod"].includes(kind));
+  return new Map(
+    workloads.map((object) => {
+      const spec = object["spec"] as V1PodSpec & { template?: { spec: V1PodSpec } };
+      return [object.metadata.name ?? "", spec.template?.spec ?? spec];
+    }),
+  );
+}
+
+/** The container that starts first in the named workload. Throws if there is none. */
+export function containerOf(objects: readonly KubeObject[], name: string): V1Container {
+  const pod = podsOf(objects).get(name);
+  return pod?.initContainers?.[0] ?? pod?.containers[0] ?? assert.fail(`No workload ${name}`);
+}
+
+/** The environment variables that have a literal value. */
+export function envOf({ env = [] }: V1Container): Record<string, string> {
+  return Object.fromEntries(env.flatMap(({ name, value }) => (value === undefined ? [] : [[name, value]])));
+}

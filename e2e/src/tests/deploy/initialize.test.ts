@@ -1,0 +1,91 @@
+/** The chart's initialize hook on a real API server, with and without Calico's CRDs. */
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { describe, test } from "node:test";
+import { CALICO_CRD_V1, CALICO_V3 } from "@bulrush/model";
+import { skipWithoutKube } from "../../harness/kube/binaries.ts";
+import type { KubeObject } from "../../harness/kube/kube-admin.ts";
+import { KubeServer } from "../../harness/kube/kube-server.ts";
+import { DEPLOY, find, parseObjects, render } from "./chart.ts";
+import { runHook } from "./run-hook.ts";
+
+const CRD = "CustomResourceDefinition";
+const listCrds = (kube: KubeServer): Promise<KubeObject[]> => kube.admin.list("apiextensions.k8s.io/v1", CRD);
+const readObjects = (path: string): KubeObject[] => parseObjects(readFileSync(join(DEPLOY, path), "utf8"));
+
+async function initialize(kube: KubeServer, ...helmArgs: string[]): Promise<void> {
+  const { code, output } = await runHook(kube, await render(helmArgs), "bulrush-initialize");
+  assert.equal(code, 0, output);
+}
+
+async function assertInitializedIn(kube: KubeServer, apiVersion: string): Promise<void> {
+  const groups = new Set((await listCrds(kube)).map((crd) => (crd["spec"] as { group: string }).group));
+  assert.deepEqual(groups, new Set([apiVersion.split("/")[0], "policy.networking.k8s.io"]));
+  const [information] = await kube.admin.list(apiVersion, "ClusterInformation");
+  assert.partialDeepStrictEqual(information?.["spec"], { datastoreReady: true });
+  const tiers = (await kube.admin.list(apiVersion, "Tier")).map(({ metadata }) => metadata.name);
+  assert.deepEqual(tiers, ["default", "kube-admin", "kube-baseline"]);
+}
+
+describe("initialize hook", { skip: skipWithoutKube() }, () => {
+  test("on a new cluster", async (t) => {
+    await using kube = await KubeServer.start();
+    const tiers = find(readObjects("crds/projectcalico.org/tiers.yaml"), CRD, "tiers.projectcalico.org");
+    const versionsOf = (crd: KubeObject): unknown => (crd["spec"] as { versions: unknown }).versions;
+    const schema = { openAPIV3Schema: { type: "object", "x-kubernetes-preserve-unknown-fields": true } };
+    const otherVersions = [{ name: "v3", served: true, storage: true, schema }];
+    const applyOtherSchemaAs = async (manager: string): Promise<void> => {
+      const path = `/apis/apiextensions.k8s.io/v1/customresourcedefinitions/tiers.projectcalico.org?force=true&fieldManager=${manager}`;
+      const body = { ...tiers, spec: { ...(tiers["spec"] as object), versions: otherVersions } };
+      assert.equal((await kube.admin.request("PATCH", path, body, "application/apply-patch+yaml")).status, 200);
+    };
+
+    await t.test("installs projectcalico.org/v3, which accepts the example policies", async () => {
+      await initialize(kube);
+      await assertInitializedIn(kube, CALICO_V3);
+      for (const object of readObjects("examples/own-ports.yaml")) await kube.admin.dryRun(object);
+    });
+
+    await t.test("upgrades a CRD from an earlier release and keeps the cluster's identity", async () => {
+      const information = await kube.admin.list(CALICO_V3, "ClusterInformation");
+      await applyOtherSchemaAs("bulrush");
+      await initialize(kube);
+      assert.deepEqual(versionsOf(await kube.admin.get(tiers)), versionsOf(tiers));
+      assert.deepEqual(await kube.admin.list(CALICO_V3, "ClusterInformation"), information);
+    });
+
+    await t.test("keeps a CRD that Calico has taken over", async () => {
+      await applyOtherSchemaAs("operator");
+      await initialize(kube);
+      assert.deepEqual(versionsOf(await kube.admin.get(tiers)), otherVersions);
+    });
+
+    await t.test("refuses to read an empty group while the other one holds policies", async () => {
+      const policy = { kind: "NetworkPolicy", metadata: { name: "deny", namespace: "kube-system" }, spec: {} };
+      await kube.admin.create({ apiVersion: CALICO_V3, ...policy });
+      const refusal = /policies are stored in projectcalico.org\/v3.*crds.apiGroup/;
+      await assert.rejects(initialize(kube, `--set=crds.apiGroup=${CALICO_CRD_V1}`), refusal);
+      await assertInitializedIn(kube, CALICO_V3);
+      await kube.admin.installCrds(join(DEPLOY, "crds", "crd.projectcalico.org"));
+      await assert.rejects(initialize(kube), refusal);
+      await initialize(kube, `--set=crds.apiGroup=${CALICO_V3}`);
+    });
+  });
+
+  for (const apiVersion of [CALICO_CRD_V1, CALICO_V3]) {
+    test(`completes an existing ${apiVersion} without changing its CRDs or adding the other group`, async () => {
+      await using kube = await KubeServer.start();
+      const [group = ""] = apiVersion.split("/");
+      const existing: KubeObject[] = [];
+      for (const plural of ["globalnetworkpolicies", "clusterinformations"])
+        for (const crd of readObjects(`crds/${group}/${plural}.yaml`)) {
+          const created = await kube.admin.create(crd);
+          existing.push(await kube.admin.patch(created, { spec: { names: { categories: ["calico"] } } }));
+        }
+      await initialize(kube);
+      await assertInitializedIn(kube, apiVersion);
+      for (const crd of existing) assert.deepEqual((await kube.admin.get(crd))["spec"], crd["spec"]);
+    });
+  }
+});

@@ -1,0 +1,209 @@
+/**
+ * The chart under a real API server, scheduler and controller manager, for cluster sizes and failures that the
+ * two-node real-cluster scenario cannot reach. No kubelet runs, so no container starts: the tests set pod status.
+ */
+import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { after, afterEach, before, describe, test } from "node:test";
+import type { V1Pod, V1Taint } from "@kubernetes/client-node";
+import { execa } from "execa";
+import { skipWithoutKube } from "../../harness/kube/binaries.ts";
+import { Daemon } from "../../harness/kube/daemon.ts";
+import type { KubeObject } from "../../harness/kube/kube-admin.ts";
+import { KubeServer } from "../../harness/kube/kube-server.ts";
+import { helmBinary, kubectlBinary, kubernetesDirectory } from "../../harness/real-cluster/tools.ts";
+import { CHART, dataOf, DEPLOY, find, HELM_VERSIONS, render, VARIANTS } from "./chart.ts";
+import { eventually, runHook } from "./run-hook.ts";
+
+const NO_NETWORK: readonly V1Taint[] = [
+  { key: "node.kubernetes.io/not-ready", effect: "NoSchedule" },
+  { key: "node.kubernetes.io/not-ready", effect: "NoExecute" },
+  { key: "node.kubernetes.io/network-unavailable", effect: "NoSchedule" },
+];
+
+describe("chart lifecycle", { skip: skipWithoutKube() }, () => {
+  let kube: KubeServer;
+  const daemons: Daemon[] = [];
+
+  const run = async (tool: () => Promise<string>, ...args: string[]): Promise<string> => {
+    const env = { KUBECONFIG: kube.kubeconfig, KUBECACHEDIR: kube.directory };
+    return (await execa(await tool(), ["--namespace=kube-system", ...args], { env })).stdout;
+  };
+  const kubectl = (...args: string[]): Promise<string> => run(kubectlBinary, ...args);
+  const deploy = (): Promise<string> => run(helmBinary, "upgrade", "--install", "bulrush", CHART, "--no-hooks");
+  const replicas = async (): Promise<number> =>
+    Number(await kubectl("get", "deployment/calico-typha", "-o=jsonpath={.spec.replicas}"));
+
+  function addNode(name: string, spec: object = { taints: NO_NETWORK }, os = "linux"): Promise<KubeObject> {
+    const labels = { "kubernetes.io/os": os, "kubernetes.io/hostname": name };
+    const status = { capacity: { cpu: "4", memory: "8Gi", pods: "110" } };
+    return kube.admin.create({ apiVersion: "v1", kind: "Node", metadata: { name, labels }, spec, status });
+  }
+
+  async function pods(app: string): Promise<V1Pod[]> {
+    const all = (await kube.admin.list("v1", "Pod")) as V1Pod[];
+    return all.filter(({ metadata }) => metadata?.labels?.["k8s-app"] === app);
+  }
+
+  /** Waits until the scheduler has placed `count` pods and rejected `rejected`; returns the former by node. */
+  async function scheduled(app: string, count: number, rejected = 0): Promise<ReadonlyMap<string, string>> {
+    let placed: V1Pod[] = [];
+    await eventually(`${count} ${app} pods are scheduled and ${rejected} are not`, async () => {
+      const all = await pods(app);
+      placed = all.filter(({ spec }) => spec?.nodeName !== undefined);
+      const others = all.filter(({ status }) => status?.conditions?.some(({ reason }) => reason === "Unschedulable"));
+      return placed.length === count && others.length === rejected;
+    });
+    return new Map(placed.map(({ spec, metadata }) => [spec?.nodeName ?? "", metadata?.name ?? ""]));
+  }
+
+  async function markReady(name = ""): Promise<void> {
+    const pod = { apiVersion: "v1", kind: "Pod", metadata: { name, namespace: "kube-system" } };
+    const status = { phase: "Running", conditions: [{ type: "Ready", status: "True" }] };
+    await kube.admin.patch(pod, { status }, "status");
+  }
+
+  async function cleanUpNodes(...args: string[]): ReturnType<typeof runHook> {
+    const objects = await render();
+    const file = join(kube.directory, "daemonset.yaml");
+    writeFileSync(file, dataOf(find(objects, "ConfigMap", "bulrush-cleanup"))["daemonset.yaml"] ?? "");
+    await kube.admin.apply(find(objects, "Job", "bulrush-cleanup"));
+    return runHook(kube, objects, "bulrush-cleanup", ["-f", file, ...args]);
+  }
+
+  before(async () => {
+    kube = await KubeServer.start();
+    const controllers = "--controllers=deployment,replicaset,daemonset,disruption,garbagecollector";
+    for (const [name, ...flags] of [["kube-scheduler"], ["kube-controller-manager", controllers]] as const) {
+      const args = [`--kubeconfig=${kube.kubeconfig}`, "--leader-elect=false", "--secure-port=0", ...flags];
+      const program = join(await kubernetesDirectory(), name);
+      const logFile = join(kube.directory, `${name}.log`);
+      daemons.push(await Daemon.start({ program, args, logFile, isReady: () => Promise.resolve(true) }));
+    }
+  });
+  afterEach(async () => {
+    await run(helmBinary, "uninstall", "bulrush", "--no-hooks", "--ignore-not-found");
+    await kubectl("delete", "nodes,replicasets,jobs,pods", "--all", "--force", "--wait=false");
+  });
+  after(async () => {
+    for (const daemon of daemons) await daemon.kill();
+    await kube.stop();
+  });
+
+  test("the API server accepts every variant and the plain manifests", async () => {
+    for (const args of Object.values(VARIANTS))
+      for (const object of await render(args)) await kube.admin.dryRun(object);
+    await kubectl("apply", "--dry-run=server", "--warnings-as-errors", "-f", join(DEPLOY, "manifests"));
+  });
+
+  for (const [version, binary] of HELM_VERSIONS) {
+    test(`${version} keeps the certificates on upgrade and replaces them together, under any name`, async () => {
+      // Both names would be numbers in unquoted YAML.
+      const helm = (...args: string[]): Promise<string> => run(binary, ...args, "--namespace=123", "--no-hooks");
+      const upgrade = async (): Promise<string[]> => {
+        await helm("upgrade", "--install", "456", CHART, "--create-namespace");
+        const names = ["secret/typha-certs", "secret/node-certs", "configmap/typha-ca"];
+        const list = JSON.parse(await kubectl("get", ...names, "--namespace=123", "-o=json")) as {
+          items: KubeObject[];
+        };
+        return list.items.flatMap((object) => Object.values(dataOf(object)));
+      };
+      const first = await upgrade();
+      assert.deepEqual(await upgrade(), first);
+      await assert.rejects(deploy(), /exists and cannot be imported/, "a second release must be refused");
+      await kubectl("delete", "secret/node-certs", "--namespace=123");
+      assert.equal(new Set([...first, ...(await upgrade())]).size, 10);
+      await helm("uninstall", "456");
+      await eventually("Typha's pod is deleted", async () => (await pods("calico-typha")).length === 0);
+    });
+
+    test(`${version} removes a failed release and the cleanup RBAC even if no hook can start`, async () => {
+      await assert.rejects(run(binary, "install", "bulrush", CHART, "--timeout=5s"), /pre-install/);
+      await assert.rejects(run(binary, "uninstall", "bulrush", "--timeout=5s"), /uninstallation completed/);
+      await assert.rejects(run(binary, "status", "bulrush"), /not found/);
+      assert.doesNotMatch(await kubectl("get", "clusterrolebindings,rolebindings", "-o=name"), /bulrush/);
+    });
+  }
+
+  test("Typha's replicas follow the eligible nodes, and drains work after the cluster shrinks", async () => {
+    await addNode("windows", {}, "windows");
+    await addNode("cordoned", { unschedulable: true });
+    await addNode("dedicated", { taints: [{ key: "gpu", effect: "NoSchedule" }] });
+    await addNode("dead", { taints: [{ key: "node.kubernetes.io/unreachable", effect: "NoSchedule" }] });
+    const nodes = ["n1", "n2", "n3", "n4", "n5"];
+    const counts: number[] = [];
+    for (const node of nodes) {
+      await addNode(node);
+      await deploy();
+      counts.push(await replicas());
+    }
+    assert.deepEqual(counts, [1, 1, 2, 2, 3]);
+    const typhas = await scheduled("calico-typha", 3);
+    for (const pod of typhas.values()) await markReady(pod);
+    await kubectl("delete", "node", ...nodes.filter((node) => !typhas.has(node)));
+    for (const [index, [node, pod]] of [...typhas].slice(0, 2).entries()) {
+      await kubectl("drain", node, "--ignore-daemonsets", "--grace-period=0", "--timeout=120s");
+      // The replacement has nowhere to go and must not return to the drained node.
+      assert.ok(!(await scheduled("calico-typha", 2 - index, 1 + index)).has(node), pod);
+    }
+    await deploy();
+    assert.equal(await replicas(), 1);
+    assert.deepEqual(await kube.admin.list("policy/v1", "PodDisruptionBudget"), []);
+  });
+
+  test("the test hook names a node whose agent is not ready, and passes once it is", async () => {
+    for (const node of ["a", "b"]) await addNode(node);
+    await deploy();
+    const objects = await render();
+    const agents = await scheduled("bulrush-agent", 2);
+    for (const pod of [agents.get("a"), ...(await scheduled("calico-typha", 1)).values()]) await markReady(pod);
+    const { code, output } = await runHook(kube, objects, "bulrush-test", ["--timeout=0"]);
+    assert.deepEqual([code, output.match(/node \w+:/g)], [1, ["node b:"]], output);
+    await markReady(agents.get("b"));
+    assert.equal((await runHook(kube, objects, "bulrush-test")).code, 0);
+  });
+
+  test("cleanup waits for the agent to exit, and names an unreachable node without waiting for it", async () => {
+    await addNode("alive", { unschedulable: true, taints: NO_NETWORK });
+    await kube.admin.patch(
+      await addNode("dead"),
+      { status: { conditions: [{ type: "Ready", status: "Unknown" }] } },
+      "status",
+    );
+    await deploy();
+    const agents = await scheduled("bulrush-agent", 2);
+    await run(helmBinary, "uninstall", "bulrush", "--no-hooks");
+    const cleanup = cleanUpNodes("--timeout=86400");
+    await scheduled("bulrush-node-cleanup", 0, 2);
+    const owner = await kubectl("get", "ds/bulrush-node-cleanup", "-o=jsonpath={.metadata.ownerReferences[0].name}");
+    assert.equal(owner, "bulrush-cleanup");
+    await kubectl("delete", "pod", agents.get("alive") ?? "", "--force");
+    await markReady((await scheduled("bulrush-node-cleanup", 1, 1)).get("alive"));
+    const { code, output } = await cleanup;
+    assert.deepEqual([code, output.match(/node \w+: .*/g)], [1, ["node dead: unreachable"]], output);
+    assert.deepEqual(await kube.admin.list("apps/v1", "DaemonSet"), []);
+  });
+
+  test("cleanup never runs next to calico-node in another namespace", async () => {
+    await addNode("a", {});
+    await kubectl(
+      "run",
+      "calico-node",
+      "--namespace=default",
+      "--image=calico",
+      "--labels=k8s-app=calico-node",
+      '--overrides={"spec":{"priorityClassName":"system-node-critical"}}',
+    );
+    await scheduled("calico-node", 1);
+    assert.equal((await cleanUpNodes("--timeout=0")).code, 1);
+    await eventually("the first run's pod is deleted", async () => (await pods("bulrush-node-cleanup")).length === 0);
+    const cleanup = cleanUpNodes();
+    await scheduled("bulrush-node-cleanup", 0, 1);
+    await kubectl("delete", "pod/calico-node", "--namespace=default", "--force");
+    await markReady((await scheduled("bulrush-node-cleanup", 1)).get("a"));
+    const { code, output } = await cleanup;
+    assert.equal(code, 0, output);
+    assert.match(output, /Cleaned 1 of 1 nodes/);
+  });
+});

@@ -1,0 +1,251 @@
+/** Checks the rendered chart against the programs' own settings. */
+import assert from "node:assert/strict";
+import { createPrivateKey, X509Certificate } from "node:crypto";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { describe, test } from "node:test";
+import { FELIX_CONFIG } from "@bulrush/agent";
+import { loadConfig } from "@bulrush/service";
+import { TYPHA_TABLE } from "@bulrush/typha";
+import type { V1PolicyRule } from "@kubernetes/client-node";
+import { execa } from "execa";
+import { parse } from "yaml";
+import type { KubeObject } from "../../harness/kube/kube-admin.ts";
+import { prometheusBinaries } from "../../harness/real-cluster/tools.ts";
+import {
+  CHART,
+  containerOf,
+  dataOf,
+  DEPLOY,
+  envOf,
+  find,
+  HELM_VERSIONS,
+  parseObjects,
+  podsOf,
+  render,
+  VARIANTS,
+} from "./chart.ts";
+import { plainManifests } from "./plain-manifests.ts";
+
+const BAD_VALUES: readonly (readonly [setting: string, field: RegExp])[] = [
+  ["netwroking.enabled=true", /netwroking/],
+  ["networking.enable=true", /networking.*enable\b/],
+  ["networking.enabled=yes", /networking.enabled/],
+  ["networking.mtu=12", /networking.mtu/],
+  ["image.repository=example.com/bulrush:1.0", /image.repository/],
+  ["image.repository=https://example.com", /image.repository/],
+  ["imagePullSecrets[0]=name", /imagePullSecrets/],
+  ["certs.from=certmanager", /certs.from/],
+  ["certs.from=values", /certs.node.cert is required/],
+  ["certs.typha.key=secret", /certs.typha.key/],
+  ["certs.node.commonName=typha-server", /certs.node.commonName/],
+  ["typha.replicas=0", /typha.replicas/],
+  ["typha.replicas=2,typha.autoscaler.enabled=true", /typha.replicas/],
+  ["agent.resources.limits.memory=1GB", /agent.resources.limits.memory/],
+  ["agent.extraEnv[0].name=A,agent.extraEnv[0].value=1", /agent.extraEnv.0.value/],
+  ["agent.policyOnly=true,networking.enabled=true", /agent.policyOnly/],
+  ["agent.interfacePrefix=veth", /agent.interfacePrefix/],
+  ["cni.confDir=net.d", /cni.confDir/],
+  ["monitoring.operator=true", /monitoring.enabled/],
+  ["monitoring.agentPort=9093", /monitoring.agentPort/],
+];
+
+function assertUsableCertificates(objects: readonly KubeObject[]): void {
+  const [serverAuth, clientAuth] = ["1.3.6.1.5.5.7.3.1", "1.3.6.1.5.5.7.3.2"];
+  const ca = new X509Certificate(dataOf(find(objects, "ConfigMap", "typha-ca"))["caBundle"] ?? "");
+  for (const [name, commonName, usages] of [
+    ["typha-certs", envOf(containerOf(objects, "bulrush-agent"))["FELIX_TYPHACN"], [serverAuth, clientAuth]],
+    ["node-certs", envOf(containerOf(objects, "calico-typha"))["TYPHA_CLIENTCN"], [clientAuth]],
+  ] as const) {
+    const { cert, key } = keyPairOf(objects, name);
+    const certificate = new X509Certificate(cert);
+    assert.equal(certificate.subject, `CN=${commonName ?? ""}`);
+    assert.ok(certificate.verify(ca.publicKey) && certificate.checkPrivateKey(createPrivateKey(key)), name);
+    for (const usage of usages) assert.ok(certificate.keyUsage.includes(usage), `${name}: ${usage}`);
+  }
+}
+
+function keyPairOf(objects: readonly KubeObject[], secret: string): { cert: string; key: string } {
+  const data = dataOf(find(objects, "Secret", secret));
+  return { cert: atob(data["tls.crt"] ?? ""), key: atob(data["tls.key"] ?? "") };
+}
+
+for (const [version, helm] of HELM_VERSIONS) {
+  describe(version, () => {
+    test("passes strict lint", async () => {
+      await execa(await helm(), ["lint", "--strict", CHART]);
+    });
+
+    for (const [setting, field] of BAD_VALUES)
+      test(`rejects ${setting} and names the field`, () =>
+        assert.rejects(render([`--set=${setting}`], helm), { stderr: field }));
+
+    test("generates certificates that each side accepts", async () => {
+      assertUsableCertificates(await render(["--set=certs.node.commonName=agent"], helm));
+    });
+
+    test("applies the image, pull secrets and node selectors to every pod, including hooks", async () => {
+      const values = "image.repository=example.com:5000/x,imagePullSecrets[0].name=pull";
+      const selectors = "typha.nodeSelector.pool=a,agent.nodeSelector.pool=a";
+      const pods = podsOf(await render([`--set=${values},${selectors}`, "--set-json=image.tag=20270101"], helm));
+      assert.equal(pods.size, 6);
+      for (const [name, { imagePullSecrets, nodeSelector, containers, initContainers = [] }] of pods) {
+        assert.deepEqual([imagePullSecrets, nodeSelector?.["pool"]], [[{ name: "pull" }], "a"], name);
+        for (const { image = "" } of [...initContainers, ...containers])
+          assert.match(image, /^example.com:5000\/x\/bulrush-(typha|agent):20270101$/);
+      }
+    });
+  });
+}
+
+for (const [variant, args] of Object.entries(VARIANTS)) {
+  describe(variant, async () => {
+    const objects = await render(args);
+
+    test("sets only settings that exist and load without a warning", () => {
+      for (const [name, prefix, table] of [
+        ["calico-typha", "TYPHA_", TYPHA_TABLE],
+        ["bulrush-agent", "FELIX_", FELIX_CONFIG],
+      ] as const) {
+        const container = containerOf(objects, name);
+        const known = Object.keys(table).map((setting) => prefix + setting.toUpperCase());
+        const unknown = container.env?.filter((one) => one.name.startsWith(prefix) && !known.includes(one.name));
+        assert.deepEqual(unknown, []);
+        // The TLS files exist only in the container.
+        const env = Object.fromEntries(Object.entries(envOf(container)).filter(([key]) => !key.endsWith("FILE")));
+        const { warnings, errors } = loadConfig<object>(table, { prefix, env });
+        assert.deepEqual([...warnings, ...errors], []);
+        for (const probe of [container.livenessProbe, container.readinessProbe])
+          assert.equal(String(probe?.httpGet?.port), env[`${prefix}HEALTHPORT`]);
+      }
+    });
+
+    test("runs every pod unprivileged and without a pod network or cluster DNS", () => {
+      for (const [name, { hostNetwork, dnsPolicy }] of podsOf(objects)) {
+        assert.deepEqual([hostNetwork, dnsPolicy], [true, "Default"], name);
+        const container = containerOf(objects, name);
+        const add = "FELIX_CNIBINDIR" in envOf(container) ? ["NET_ADMIN", "DAC_OVERRIDE"] : ["NET_ADMIN"];
+        assert.deepEqual(container.securityContext, {
+          allowPrivilegeEscalation: false,
+          readOnlyRootFilesystem: true,
+          capabilities: { drop: ["ALL"], ...(container.image?.startsWith("bulrush-agent") && { add }) },
+        });
+      }
+    });
+
+    test("keeps Typha read-only, and the agent too unless it manages the network", () => {
+      const canWrite = (name: string): boolean =>
+        objects
+          .filter(({ kind, metadata }) => kind.endsWith("Role") && metadata.name === name)
+          .flatMap((role) => (role["rules"] as V1PolicyRule[]).flatMap(({ verbs }) => verbs))
+          .some((verb) => !["get", "list", "watch"].includes(verb));
+      assert.equal(canWrite("bulrush-typha"), false);
+      assert.equal(canWrite("bulrush-agent"), ["networking", "WireGuard"].includes(variant));
+    });
+
+    test("gives cleanup the agent's volumes, except the certificates that Helm has deleted by then", () => {
+      const pods = podsOf(objects);
+      const expected = pods.get("bulrush-agent")?.volumes?.filter(({ name }) => name !== "tls");
+      assert.deepEqual(pods.get("bulrush-node-cleanup")?.volumes, expected);
+    });
+  });
+}
+
+test("cleans up only after an uninstall, and not with cleanupOnUninstall=false", async () => {
+  const { metadata } = find(await render(), "Job", "bulrush-cleanup");
+  assert.partialDeepStrictEqual(metadata, { annotations: { "helm.sh/hook": "post-delete" } });
+  assert.doesNotMatch(JSON.stringify(await render(["--set=cleanupOnUninstall=false"])), /cleanup/);
+});
+
+test("lets extraEnv replace one of the chart's settings", async () => {
+  const entry = { name: "FELIX_DEFAULTENDPOINTTOHOSTACTION", value: "DROP" };
+  const { env } = containerOf(await render([`--set-json=agent.extraEnv=[${JSON.stringify(entry)}]`]), "bulrush-agent");
+  assert.deepEqual(
+    env?.filter(({ name }) => name === entry.name),
+    [entry],
+  );
+});
+
+test("passes extraEnv to cleanup, except for the connection to Typha", async () => {
+  const extraEnv = ["FELIX_DEVICEROUTEPROTOCOL", "FELIX_TYPHAURISAN"].map((name) => ({ name, value: "90" }));
+  const objects = await render([`--set-json=agent.extraEnv=${JSON.stringify(extraEnv)}`]);
+  const env = envOf(containerOf(objects, "bulrush-node-cleanup"));
+  assert.deepEqual([env["FELIX_DEVICEROUTEPROTOCOL"], env["FELIX_TYPHAURISAN"]], ["90", undefined]);
+});
+
+test("tells Typha which nodes the agent's selector and affinity match", async () => {
+  const nodeSelectorTerms = [
+    {
+      matchExpressions: [
+        { key: "pool", operator: "NotIn", values: ["a", "b"] },
+        { key: "new", operator: "Exists" },
+      ],
+    },
+    { matchExpressions: [{ key: "old", operator: "DoesNotExist" }] },
+  ];
+  const affinity = { nodeAffinity: { requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms } } };
+  const objects = await render([`--set-json=agent.affinity=${JSON.stringify(affinity)}`]);
+  assert.equal(
+    envOf(containerOf(objects, "calico-typha"))["TYPHA_AGENTNODESELECTOR"],
+    "kubernetes.io/os == 'linux' && (pool not in {'a', 'b'} && has(new) || !has(old))",
+  );
+});
+
+test("scales Typha to nodes / 200 + 2, with at least 3 replicas from 5 nodes on", async () => {
+  const ladder = find(await render(["--set=typha.autoscaler.enabled=true"]), "ConfigMap", "calico-typha-ladder");
+  const { nodesToReplicas } = JSON.parse(dataOf(ladder)["ladder"] ?? "") as { nodesToReplicas: [number, number][] };
+  for (let nodes = 1; nodes <= 5000; nodes++) {
+    const expected = nodes < 5 ? Math.ceil(nodes / 2) : Math.max(3, Math.floor(nodes / 200) + 2);
+    assert.equal(nodesToReplicas.findLast(([from]) => from <= nodes)?.[1], expected, `${nodes} nodes`);
+  }
+});
+
+test("accepts the output of make-secrets.sh as existing Secrets and as values", async () => {
+  const secrets = parseObjects((await execa(join(DEPLOY, "certificates", "make-secrets.sh"))).stdout);
+  assertUsableCertificates([...(await render(["--set=certs.from=existing"])), ...secrets]);
+  const typha = { ...keyPairOf(secrets, "typha-certs"), ...dataOf(find(secrets, "ConfigMap", "typha-ca")) };
+  const node = keyPairOf(secrets, "node-certs");
+  const objects = await render([`--set-json=certs=${JSON.stringify({ from: "values", typha, node })}`]);
+  assertUsableCertificates(objects);
+  assert.deepEqual(keyPairOf(objects, "node-certs"), node);
+});
+
+test("renders resources for cert-manager and the Prometheus operator", async () => {
+  const monitoring = "monitoring.enabled=true,monitoring.operator=true,monitoring.labels.release=prometheus";
+  const objects = await render([`--set=certs.from=cert-manager,${monitoring}`]);
+  assert.ok(!objects.some(({ kind }) => kind === "Secret"));
+  assert.partialDeepStrictEqual(find(objects, "Certificate", "typha-certs")["spec"], {
+    secretName: "typha-certs",
+    usages: ["client auth", "server auth"],
+  });
+  for (const { metadata } of [find(objects, "PrometheusRule", "bulrush"), find(objects, "PodMonitor", "bulrush-agent")])
+    assert.partialDeepStrictEqual(metadata, { labels: { release: "prometheus" } });
+});
+
+test("alerts pass their promtool unit tests", async () => {
+  const { promtool } = await prometheusBinaries();
+  await execa(promtool, ["test", "rules", join(import.meta.dirname, "alerts.test.yaml")]);
+});
+
+test("the default image tag is the project's version", async () => {
+  const { version } = JSON.parse(readFileSync(join(DEPLOY, "..", "package.json"), "utf8")) as { version: string };
+  assert.equal(containerOf(await render(), "calico-typha").image, `bulrush-typha:${version}`);
+});
+
+test("the chart's README lists every value", () => {
+  const readme = readFileSync(join(CHART, "README.md"), "utf8");
+  const undocumented = (value: unknown, path: readonly string[]): string[] => {
+    if (path.length > 0 && readme.includes(`\`${path.join(".")}\``)) return [];
+    const children = typeof value === "object" && value !== null ? Object.entries(value) : [];
+    if (children.length === 0) return [path.join(".")];
+    return children.flatMap(([key, child]) => undocumented(child, [...path, key]));
+  };
+  assert.deepEqual(undocumented(parse(readFileSync(join(CHART, "values.yaml"), "utf8")), []), []);
+});
+
+test("deploy/manifests is current and contains no Secret", async () => {
+  for (const [path, text] of await plainManifests()) {
+    assert.equal(readFileSync(path, "utf8"), text, `${path} is out of date; run "npm run generate:manifests"`);
+    assert.ok(!parseObjects(text).some(({ kind }) => kind === "Secret"), path);
+  }
+});

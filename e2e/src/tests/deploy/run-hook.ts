@@ -1,0 +1,65 @@
+import { Readable } from "node:stream";
+import { setTimeout } from "node:timers/promises";
+import { main, type Output } from "@bulrush/ctl";
+import type { KubeObject } from "../../harness/kube/kube-admin.ts";
+import type { KubeServer } from "../../harness/kube/kube-server.ts";
+import type { V1PolicyRule } from "@kubernetes/client-node";
+import { containerOf, envOf } from "./chart.ts";
+
+/**
+ * Runs the bulrushctl command of the chart's hook `name` in this process, with the hook's arguments, environment and
+ * RBAC in kube-system. `overrides` are appended to the arguments. The output includes standard error.
+ */
+export async function runHook(
+  kube: KubeServer,
+  objects: readonly KubeObject[],
+  name: string,
+  overrides: readonly string[] = [],
+): Promise<{ code: number; output: string }> {
+  const rbac = objects.filter(({ kind, metadata }) => metadata.name === name && /Role|ServiceAccount/.test(kind));
+  for (const object of rbac) await kube.admin.apply(object);
+  for (const object of rbac) {
+    const rule = (object["rules"] as V1PolicyRule[] | undefined)?.at(-1);
+    if (rule !== undefined) await eventually(`${object.kind} ${name} is in effect`, () => isAllowed(kube, name, rule));
+  }
+  const container = containerOf(objects, name);
+  const token = await kube.admin.tokenOf("kube-system", name);
+  const env = { ...envOf(container), KUBECONFIG: kube.kubeconfigFor(name, token) };
+  const written: string[] = [];
+  const out: Output = {
+    terminal: false,
+    style: (_style, text) => text,
+    write: (text) => Promise.resolve(void written.push(text)),
+    flush: () => Promise.resolve(),
+  };
+  const code = await main([...(container.args ?? []), ...overrides], { out, err: out, env, stdin: Readable.from([]) });
+  return { code, output: written.join("") };
+}
+
+async function isAllowed(kube: KubeServer, account: string, rule: V1PolicyRule): Promise<boolean> {
+  const review = await kube.admin.create({
+    apiVersion: "authorization.k8s.io/v1",
+    kind: "SubjectAccessReview",
+    metadata: {},
+    spec: {
+      user: `system:serviceaccount:kube-system:${account}`,
+      resourceAttributes: {
+        namespace: "kube-system",
+        group: rule.apiGroups?.[0],
+        resource: rule.resources?.[0],
+        name: rule.resourceNames?.[0],
+        verb: rule.verbs[0],
+      },
+    },
+  });
+  return (review["status"] as { allowed: boolean }).allowed;
+}
+
+/** Polls the API server until the condition holds. Throws after two minutes. */
+export async function eventually(description: string, holds: () => Promise<boolean>): Promise<void> {
+  const deadline = AbortSignal.timeout(120_000);
+  while (!(await holds())) {
+    if (deadline.aborted) throw new Error(`Timed out waiting until ${description}`);
+    await setTimeout(200);
+  }
+}

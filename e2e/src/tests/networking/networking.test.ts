@@ -1,0 +1,227 @@
+import assert from "node:assert/strict";
+import { existsSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { after, before, test } from "node:test";
+import { setTimeout } from "node:timers/promises";
+import { messageOf } from "@bulrush/base";
+import { kernelTests } from "@bulrush/netlink/testing";
+import { skipWithoutKube } from "../../harness/kube/binaries.ts";
+import { KubernetesStore, putObject } from "../../harness/lab/kubernetes-store.ts";
+import { prepareLab } from "../../harness/lab/enter.ts";
+import { mountTmpfs } from "../../harness/lab/posix.ts";
+import { Program } from "../../harness/program.ts";
+import { ip, serveClientAddress, sourceSeenBy, TestNode, type TestPod } from "./test-node.ts";
+
+const PLUGINS = "/usr/lib/cni";
+const RBAC = "rbac.authorization.k8s.io";
+
+// The tests are successive steps in the life of one cluster. The lab routes between two subnets but not to pod CIDRs.
+// labTests would add a PID namespace, in which the CNI plugins cannot find themselves in /proc.
+kernelTests(import.meta.filename, () => {
+  const skip = skipWithoutKube() || (!existsSync(PLUGINS) && "containernetworking-plugins is not installed");
+  const options = { skip, timeout: 240_000 };
+  const nodes: TestNode[] = [];
+  let store: KubernetesStore;
+  let typha: Program;
+  let kubeconfig: string;
+  let first: TestNode;
+  let remote: TestNode;
+  let client: TestPod;
+  let remotePod: TestPod;
+
+  before(async () => {
+    if (skip) return;
+    prepareLab();
+    // host-local keeps its allocations there.
+    mountTmpfs("/var/lib");
+    ip("link set lo up");
+    for (const n of [1, 2])
+      ip(
+        `link add br${n} address 02:00:00:00:0${n}:01 up type bridge`,
+        `addr add 192.168.${n}.1/24 dev br${n}`,
+        `addr add fd00:${n}::1/64 dev br${n} nodad`,
+      );
+    for (const path of ["ipv4/ip_forward", "ipv6/conf/all/forwarding"]) writeFileSync(`/proc/sys/net/${path}`, "1");
+    serveClientAddress();
+    store = await KubernetesStore.start();
+    await store.sync([]);
+    const { admin, directory } = store.server;
+    const metadata = { name: "agent" };
+    const account = { ...metadata, namespace: "default" };
+    const rules = [
+      { apiGroups: [""], resources: ["nodes"], verbs: ["get"] },
+      { apiGroups: [""], resources: ["nodes/status"], verbs: ["patch"] },
+    ];
+    await admin.create({ apiVersion: "v1", kind: "ServiceAccount", metadata: account });
+    await admin.create({ apiVersion: `${RBAC}/v1`, kind: "ClusterRole", metadata, rules });
+    await admin.create({
+      apiVersion: `${RBAC}/v1`,
+      kind: "ClusterRoleBinding",
+      metadata,
+      roleRef: { apiGroup: RBAC, kind: "ClusterRole", ...metadata },
+      subjects: [{ kind: "ServiceAccount", ...account }],
+    });
+    kubeconfig = store.server.kubeconfigFor("agent", await admin.tokenOf("default", "agent"));
+    typha = Program.start({
+      name: "bulrush-typha",
+      logFile: join(directory, "typha.log"),
+      env: { ...store.typhaEnv, USE_POD_CIDR: "true", TYPHA_LOGFILEPATH: "none" },
+    });
+  });
+
+  after(async () => {
+    for (const program of [...nodes.map(({ agent }) => agent), typha]) await program?.stop("SIGKILL");
+    await store?.stop();
+  });
+
+  async function eventually(check: () => unknown): Promise<void> {
+    const deadline = AbortSignal.timeout(90_000);
+    for (;;) {
+      try {
+        await check();
+        return;
+      } catch (error) {
+        if (deadline.aborted)
+          assert.fail([messageOf(error), ...nodes.map(({ agent }) => agent?.logTail())].join("\n\n"));
+      }
+      await setTimeout(250);
+    }
+  }
+
+  /** Registers a Node that reports only its IPv4 address, so that the agent has to detect the IPv6 one. */
+  async function addNode(subnet: number, id: number, podCIDRs: readonly string[]): Promise<TestNode> {
+    const node = new TestNode(store.server, subnet, id, {
+      KUBECONFIG: kubeconfig,
+      USE_POD_CIDR: "true",
+      FELIX_TYPHAADDR: "192.168.1.1:5473",
+      FELIX_NETWORKINGENABLED: "true",
+      FELIX_NETWORKINGVXLANMODE: "CrossSubnet",
+      FELIX_CNIPLUGINSOURCEDIR: PLUGINS,
+    });
+    nodes.push(node);
+    await putObject(store.server.admin, {
+      ...node.object,
+      spec: { podCIDR: podCIDRs[0], podCIDRs },
+      status: {
+        addresses: [{ type: "InternalIP", address: `192.168.${subnet}.${id}` }],
+        conditions: ["Ready", "NetworkUnavailable"].map((type) => ({ type, status: "True" })),
+      },
+    });
+    node.startAgent();
+    return node;
+  }
+
+  const reports = (node: TestNode, text: RegExp) => eventually(async () => assert.match(await node.readiness(), text));
+  const routeTo = (address = "") => first.namespace.run(() => ip(`route get ${address}`));
+
+  async function conditions(node: TestNode): Promise<Record<string, string>> {
+    const status = (await store.server.admin.get(node.object))["status"] as {
+      conditions: { type: string; status: string }[];
+    };
+    return Object.fromEntries(status.conditions.map((condition) => [condition.type, condition.status]));
+  }
+
+  /** Checks that the dual-stack client reaches every address of `pod` without NAT, and that its node does too. */
+  async function assertReachable(pod: TestPod): Promise<void> {
+    for (const address of pod.addresses) {
+      const source = client.addresses[address.includes(":") ? 1 : 0];
+      await eventually(async () => assert.equal(await sourceSeenBy(address, client.namespace), source));
+      await eventually(() => sourceSeenBy(address, first.namespace));
+    }
+  }
+
+  test("is not ready without pod CIDRs or behind another CNI, and leaves the node alone", options, async () => {
+    first = await addNode(1, 11, []);
+    await reports(first, /^503.*Node n11 has no spec.podCIDRs/s);
+    writeFileSync(join(first.dir, "net.d/05-other.conflist"), "{}");
+    await reports(first, /^503.*05-other.conflist takes precedence/s);
+    const podCIDRs = ["10.244.1.0/24", "fd44:1::/64"];
+    await store.server.admin.patch(first.object, { spec: { podCIDR: podCIDRs[0], podCIDRs } });
+    assert.deepEqual(readdirSync(join(first.dir, "net.d")), ["05-other.conflist"]);
+    assert.equal((await conditions(first))["NetworkUnavailable"], "True");
+  });
+
+  test("provides a dual-stack network with outgoing NAT and clears NetworkUnavailable", options, async () => {
+    rmSync(join(first.dir, "net.d/05-other.conflist"));
+    await reports(first, /^200/);
+    assert.deepEqual(await conditions(first), { Ready: "True", NetworkUnavailable: "False" });
+    client = await first.addPod("client");
+    assert.deepEqual(client.addresses, ["10.244.1.2", "fd44:1::2"]);
+    assert.match(
+      client.namespace.run(() => ip("link show eth0")),
+      /mtu 1430/,
+    );
+    await assertReachable(await first.addPod("local"));
+    await eventually(async () => {
+      assert.equal(await sourceSeenBy("192.168.2.1", client.namespace), "192.168.1.11");
+      assert.equal(await sourceSeenBy("fd00:2::1", client.namespace), "fd00:1::11");
+    });
+    assert.doesNotMatch(first.agent?.logTail(1000) ?? "", /"level":"(warn|error)"/);
+  });
+
+  test("tunnels to a node that joins in another subnet", options, async () => {
+    remote = await addNode(2, 12, ["172.20.0.64/26", "fd44:2::/64"]);
+    await reports(remote, /^200/);
+    remotePod = await remote.addPod("remote");
+    await assertReachable(remotePod);
+    for (const address of remotePod.addresses) assert.match(routeTo(address), /dev vxlan/);
+  });
+
+  for (const [id, cidr] of [
+    [13, "10.244.3.0/24"],
+    [14, "fd44:4::/64"],
+  ] as const)
+    test(`routes directly to single-stack ${cidr} in the same subnet until its Node is deleted`, options, async () => {
+      const node = await addNode(1, id, [cidr]);
+      await reports(node, /^200/);
+      const pod = await node.addPod(`pod-${id}`);
+      await assertReachable(pod);
+      const direct = new RegExp(`via \\S+${id} dev eth0`);
+      assert.match(routeTo(pod.addresses[0]), direct);
+      await node.agent?.stop();
+      await store.server.admin.delete(node.object);
+      await eventually(() => assert.doesNotMatch(routeTo(pod.addresses[0]), direct));
+    });
+
+  test("follows a change of the node's address and MTU", options, async () => {
+    remote.namespace.run(() =>
+      ip("addr add fd00:2::99/64 dev eth0 nodad", "addr del fd00:2::12/64 dev eth0", "link set eth0 mtu 1400"),
+    );
+    await reports(remote, /^200.*MTU 1330/s);
+    await assertReachable(remotePod);
+  });
+
+  test("starts pods while the agent is stopped", options, async () => {
+    await remote.agent?.stop();
+    assert.equal((await remote.addPod("during-restart")).addresses.length, 2);
+  });
+
+  test("starts no pod after a power cut until the agent has written its rules", options, async () => {
+    await remote.reboot();
+    await assert.rejects(remote.addPod("too-early"), { stdout: /"code":11/ });
+    remote.startAgent();
+    await reports(remote, /Pod network/);
+    await assertReachable(await remote.addPod("after-reboot"));
+  });
+
+  test("stops allocating from its old pod CIDRs when the Node is registered again", options, async () => {
+    const { admin } = store.server;
+    await admin.delete(remote.object);
+    await putObject(admin, { ...remote.object, status: { conditions: [{ type: "Ready", status: "True" }] } });
+    await reports(remote, /has no spec.podCIDRs/);
+    await assert.rejects(remote.addPod("stale-cidr"), { stdout: /"code":11/ });
+    await admin.patch(remote.object, { spec: { podCIDR: "10.244.9.0/24" } });
+    await reports(remote, /Pod network 10.244.9.0.24;/);
+    const pod = await remote.addPod("new-cidr");
+    assert.deepEqual(pod.addresses, ["10.244.9.2"]);
+    await assertReachable(pod);
+  });
+
+  test("cleanup removes the files, the annotations and the condition", options, async () => {
+    await remote.agent?.stop();
+    assert.equal(await remote.startAgent("cleanup").exited, 0, remote.agent?.logTail());
+    for (const name of ["bin", "net.d"]) assert.deepEqual(readdirSync(join(remote.dir, name)), []);
+    assert.equal((await store.server.admin.get(remote.object)).metadata["annotations"], undefined);
+    assert.deepEqual(await conditions(remote), { Ready: "True" });
+  });
+});
