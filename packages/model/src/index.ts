@@ -3,7 +3,7 @@ export { customResourceDefinition } from "./crd/definition.ts";
 export { RESOURCE_DEFINITIONS } from "./schema/resources.ts";
 export { felixWithoutEffect } from "./schema/felix-without-effect.ts";
 export { closedPolicyForm, closedTierForm } from "./validation/closed-form.ts";
-export type { Issue } from "./validation/issue.ts";
+export { errorAt, type FieldPath, formatIssue, formatPath, isBlocking, type Issue, warningAt } from "./issue.ts";
 export { validateResource } from "./validation/validate-resource.ts";
 export { MAX_RESOURCE_NESTING, type PlainDataIssue, plainDataIssue } from "./validation/plain-data.ts";
 export { validateV1 } from "./validation/validate-v1.ts";

@@ -1,5 +1,5 @@
 import type { ManifestResource, Problem } from "@bulrush/datastore";
-import { validateResource } from "@bulrush/model";
+import { formatPath, validateResource } from "@bulrush/model";
 import { lint } from "../lint/lint.ts";
 import type { Warning, WarningCode } from "../lint/warning.ts";
 import { asClear } from "./as-clear.ts";
@@ -104,7 +104,7 @@ function validated({ resource, source }: ManifestResource): Problem[] {
     kind,
     ...(metadata.namespace !== undefined && { namespace: metadata.namespace }),
     name: metadata.name,
-    ...(path !== "" && { field: path }),
+    ...(path.length > 0 && { field: formatPath(path) }),
   }));
 }
 

@@ -43,7 +43,7 @@ export function issuesOf(check: Check, value: unknown, path: Path = []): readonl
 export function addChecked(issues: IssueList, path: string, check: Check, value: unknown): void {
   const found = check(value);
   if (found === undefined) return;
-  const said = new Set(issues.issues.map((issue) => issue.path));
+  const said = new Set(issues.issues.map((issue) => formatPath(issue.path)));
   for (const issue of found) {
     const at = formatPath([path, ...issue.path]);
     if (!said.has(at)) issues.add(at, issue.message);

@@ -1,10 +1,6 @@
-/** One thing that is wrong with a value. */
-export interface Issue {
-  /** Where: `spec.ingress[0].source.selector` in a resource, `inbound_rules[0].src_selector` in a v1 value. */
-  readonly path: string;
-  /** What was expected and what was found; does not repeat the path. */
-  readonly message: string;
-}
+import { errorAt, type Issue } from "../issue.ts";
+
+export type { Issue };
 
 const MAX_ISSUES = 100;
 const SHOWN_CHARS = 80;
@@ -20,7 +16,10 @@ export class IssueList {
 
   add(path: string, message: string): void {
     const issues = (this.#issues ??= []);
-    if (issues.length < MAX_ISSUES) issues.push({ path, message });
+    const parts = [...path.matchAll(/\[(\d+)\]|\[([^\]]*)\]|[^.[]+/g)].map(([name, index, key]) =>
+      index === undefined ? (key ?? name) : Number(index),
+    );
+    if (issues.length < MAX_ISSUES) issues.push(errorAt(parts, message));
   }
 
   /** Adds `message` unless it is undefined: the checks return undefined for what is right. */

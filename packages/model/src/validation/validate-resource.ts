@@ -1,3 +1,4 @@
+import { formatPath } from "../issue.ts";
 import { blockAffinitySpecRead } from "../schema/ipam.ts";
 import { RESOURCE_DEFINITIONS } from "../schema/resources.ts";
 import type { ObjectShape } from "../schema/shape.ts";
@@ -61,8 +62,8 @@ const SPEC_SHAPES: ReadonlyMap<string, ObjectShape> = new Map([
 function addShapeIssues(issues: IssueList, apiVersion: string, kind: string, spec: unknown): void {
   const shape = SPEC_SHAPES.get(`${apiVersion} ${kind}`);
   if (shape === undefined || !isObject(spec)) return;
-  const said = new Set(issues.issues.map(({ path }) => path));
+  const said = new Set(issues.issues.map(({ path }) => formatPath(path)));
   const found = new IssueList();
   checkShape(found, "spec", spec, shape);
-  for (const { path, message } of found.issues) if (!said.has(path)) issues.add(path, message);
+  for (const { path, message } of found.issues) if (!said.has(formatPath(path))) issues.add(formatPath(path), message);
 }

@@ -1,0 +1,41 @@
+/** The location of a field: property names and list indexes from the root. Empty for the whole value. */
+export type FieldPath = readonly (string | number)[];
+
+/** A fault in a resource or v1 value. */
+export interface Issue {
+  readonly path: FieldPath;
+  /** An error makes the value invalid. A warning marks a valid value that is probably a mistake. */
+  readonly severity: "error" | "warning";
+  /** Does not repeat the path. */
+  readonly message: string;
+  /** Set on an error whose field is still unambiguous, such as a CIDR with host bits. It is enforced as written. */
+  readonly enforceable?: true;
+}
+
+export function errorAt(path: FieldPath, message: string): Issue {
+  return { path, severity: "error", message };
+}
+
+export function warningAt(path: FieldPath, message: string): Issue {
+  return { path, severity: "warning", message };
+}
+
+/** Whether the field cannot be used, so that conversion must fail closed. */
+export function isBlocking(issue: Issue): boolean {
+  return issue.severity === "error" && issue.enforceable !== true;
+}
+
+/** Formats a path as `spec.ingress[0].action`. Keys that are not identifiers are bracketed: `labels[a/b]`. */
+export function formatPath(path: FieldPath): string {
+  return path
+    .map((part, index) => {
+      if (typeof part === "number" || !/^\w+$/.test(part)) return `[${part}]`;
+      return index === 0 ? part : `.${part}`;
+    })
+    .join("");
+}
+
+/** Formats an issue as `path: message`. */
+export function formatIssue({ path, message }: Issue): string {
+  return path.length === 0 ? message : `${formatPath(path)}: ${message}`;
+}
