@@ -69,6 +69,9 @@ importers:
       '@bulrush/calc':
         specifier: workspace:*
         version: link:../packages/calc
+      '@bulrush/config':
+        specifier: workspace:*
+        version: link:../packages/config
       '@bulrush/console':
         specifier: workspace:*
         version: link:../packages/console
@@ -135,6 +138,9 @@ importers:
       '@bulrush/calc':
         specifier: workspace:*
         version: link:../calc
+      '@bulrush/config':
+        specifier: workspace:*
+        version: link:../config
       '@bulrush/dataplane':
         specifier: workspace:*
         version: link:../dataplane
@@ -174,6 +180,9 @@ importers:
       '@bulrush/base':
         specifier: workspace:*
         version: link:../base
+      '@bulrush/config':
+        specifier: workspace:*
+        version: link:../config
       '@bulrush/ip':
         specifier: workspace:*
         version: link:../ip
@@ -186,6 +195,15 @@ importers:
       '@bulrush/selector':
         specifier: workspace:*
         version: link:../selector
+
+  packages/config:
+    dependencies:
+      '@bulrush/base':
+        specifier: workspace:*
+        version: link:../base
+      '@bulrush/ip':
+        specifier: workspace:*
+        version: link:../ip
 
   packages/console:
     dependencies:
@@ -219,6 +237,9 @@ importers:
       '@bulrush/calc':
         specifier: workspace:*
         version: link:../calc
+      '@bulrush/config':
+        specifier: workspace:*
+        version: link:../config
       '@bulrush/dataplane':
         specifier: workspace:*
         version: link:../dataplane
@@ -258,6 +279,9 @@ importers:
       '@bulrush/base':
         specifier: workspace:*
         version: link:../base
+      '@bulrush/config':
+        specifier: workspace:*
+        version: link:../config
       '@bulrush/ip':
         specifier: workspace:*
         version: link:../ip
@@ -308,6 +332,9 @@ importers:
       '@bulrush/base':
         specifier: workspace:*
         version: link:../base
+      '@bulrush/config':
+        specifier: workspace:*
+        version: link:../config
       '@bulrush/ip':
         specifier: workspace:*
         version: link:../ip
@@ -353,6 +380,9 @@ importers:
       '@bulrush/base':
         specifier: workspace:*
         version: link:../base
+      '@bulrush/config':
+        specifier: workspace:*
+        version: link:../config
       pino:
         specifier: 10.4.0
         version: 10.4.0
@@ -387,6 +417,9 @@ importers:
       '@bulrush/base':
         specifier: workspace:*
         version: link:../base
+      '@bulrush/config':
+        specifier: workspace:*
+        version: link:../config
       '@bulrush/datastore':
         specifier: workspace:*
         version: link:../datastore

@@ -12,7 +12,8 @@ import type {
 } from "@bulrush/dataplane";
 import { createValidationFilter, type Update } from "@bulrush/model";
 import { protectionReport } from "@bulrush/proto";
-import type { HealthAggregator, LiveLog, LoadedConfig, Logger, Metrics, Shutdown } from "@bulrush/service";
+import type { HealthAggregator, LiveLog, Logger, Metrics, Shutdown } from "@bulrush/service";
+import type { LoadedConfig } from "@bulrush/config";
 import { changedSettings, changeTakenBy, withLastGood } from "./config/config-change.ts";
 import { dataplaneTexts, type FelixConfig, loadFelixConfig, type LocalSources } from "./config/felix-config.ts";
 import { encapsulationChanges, layersOf, type StartConfig, startConfig } from "./config/start-config.ts";

@@ -14,10 +14,8 @@ import {
   HealthAggregator,
   liveLog,
   liveServer,
-  type LoadedConfig,
   type Logger,
   openLog,
-  readSettingsFile,
   serveHealth,
   settle,
   startMetrics,
@@ -25,6 +23,8 @@ import {
   type TriedSettings,
   waitForSlowAddresses,
 } from "@bulrush/service";
+import { readSettingsFile } from "@bulrush/config/node";
+import type { LoadedConfig } from "@bulrush/config";
 import { serveAdminSocket } from "./admin/admin-socket.ts";
 import { FlowRing } from "./admin/flow-ring.ts";
 import { type Agent, type AgentListener, createAgent } from "./agent.ts";

@@ -1,40 +1,4 @@
-export { type IniEntry, type IniResult, parseIni } from "./config/ini.ts";
-export {
-  type ConfigLayer,
-  type ConfigOrigin,
-  type ConfigProblem,
-  loadConfig,
-  type LoadConfigOptions,
-  type LoadedConfig,
-} from "./config/load.ts";
-export {
-  type ConfigTable,
-  defineConfig,
-  type Parameter,
-  type ParameterType,
-  type ParseContext,
-  type ParseResult,
-} from "./config/parameter.ts";
-export { type ReferenceOptions, renderReference } from "./config/reference.ts";
-export { settle, type SettleOptions, type TriedSettings } from "./config/settle.ts";
-export { readSettingsFile, type SettingsFile } from "./config/settings-file.ts";
-export {
-  authority,
-  bool,
-  endpointList,
-  file,
-  host,
-  int,
-  type IntRange,
-  oneOf,
-  optional,
-  parseInteger,
-  port,
-  seconds,
-  text,
-  textList,
-  textMap,
-} from "./config/types.ts";
+export { settle, type SettleOptions, type TriedSettings } from "./lifecycle/settle.ts";
 export { SERVICE_ERROR_CODES, ServiceError, type ServiceErrorCode } from "./errors.ts";
 export {
   HealthAggregator,

@@ -10,7 +10,8 @@ import {
   reconcileTunnelAddresses,
   withdrawNodeNetwork,
 } from "@bulrush/datastore";
-import { type LoadedConfig, silentLogger } from "@bulrush/service";
+import { silentLogger } from "@bulrush/service";
+import type { LoadedConfig } from "@bulrush/config";
 import { dataplaneTexts, type FelixConfig } from "../config/felix-config.ts";
 import { startConfig } from "../config/start-config.ts";
 import { type DaemonOptions, type ReadSettings, readSettings } from "../daemon.ts";

@@ -1,6 +1,6 @@
 import { must } from "@bulrush/base";
 import { FELIX_CONFIGURATION_DEFAULTS, FELIX_FIELDS, felixWithoutEffect } from "@bulrush/model";
-import { type ConfigTable, defineConfig, type Parameter, text } from "@bulrush/service";
+import { type ConfigTable, defineConfig, type Parameter, text } from "@bulrush/config";
 
 /** Settings of upstream that are known and do nothing: those that an environment or a file may have too. */
 const NAMES = [

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import type { LoadedConfig, Parameter } from "@bulrush/service";
+import type { LoadedConfig, Parameter } from "@bulrush/config";
 import { DATAPLANE_SETTINGS } from "./dataplane-settings.ts";
 import { FELIX_CONFIG, type FelixConfig } from "./felix-config.ts";
 

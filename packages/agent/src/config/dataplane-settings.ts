@@ -12,7 +12,7 @@ import {
   seconds,
   text,
   textList,
-} from "@bulrush/service";
+} from "@bulrush/config";
 
 /** Settings that reach the calculation graph or the dataplane. Times in seconds, as upstream. */
 export interface DataplaneSettings {

@@ -1,4 +1,4 @@
-import { type ConfigLayer, type ConfigTable, loadConfig, type LoadedConfig, type Parameter } from "@bulrush/service";
+import { type ConfigLayer, type ConfigTable, loadConfig, type LoadedConfig, type Parameter } from "@bulrush/config";
 import { ACCEPTED_SETTINGS, type AcceptedSettings, otherFelixSettings } from "./accepted-settings.ts";
 import { DATAPLANE_SETTINGS, type DataplaneSettings } from "./dataplane-settings.ts";
 import { NETWORK_SETTINGS, type NetworkSettings, networkSettingProblems } from "./network-settings.ts";

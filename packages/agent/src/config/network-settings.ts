@@ -1,4 +1,4 @@
-import { bool, type ConfigTable, defineConfig, oneOf, text } from "@bulrush/service";
+import { bool, type ConfigTable, defineConfig, oneOf, text } from "@bulrush/config";
 
 /** Settings of pod networking and the CNI gate; see docs/networking.md. */
 export interface NetworkSettings {

@@ -1,22 +1,19 @@
 import { hostname } from "node:os";
+import { CLIENT_AUTH_MODES, LOG_SEVERITIES, type LogSettings, type MetricsSettings } from "@bulrush/service";
 import {
   authority,
   bool,
-  CLIENT_AUTH_MODES,
   type ConfigTable,
   defineConfig,
   endpointList,
   file,
   host,
-  LOG_SEVERITIES,
-  type LogSettings,
-  type MetricsSettings,
   oneOf,
   port,
   seconds,
   text,
   textMap,
-} from "@bulrush/service";
+} from "@bulrush/config";
 
 /** What the agent's process itself does: identity, sources, log, health, metrics. Times in seconds, as upstream. */
 export interface ProcessSettings extends LogSettings, MetricsSettings {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { renderReference } from "@bulrush/service";
+import { renderReference } from "@bulrush/config";
 import { changeInWords } from "./config-change.ts";
 import { DEFAULT_CONFIG_FILE, FELIX_CONFIG, FELIX_PREFIX } from "./felix-config.ts";
 

@@ -2,7 +2,7 @@ import { type CalcGraphConfig, probeConfig, withEncapsulation } from "@bulrush/c
 import { felixParametersOf } from "@bulrush/datastore";
 import type { Update } from "@bulrush/model";
 import type { ConfigUpdate, Encapsulation } from "@bulrush/proto";
-import type { ConfigLayer, LoadedConfig } from "@bulrush/service";
+import type { ConfigLayer, LoadedConfig } from "@bulrush/config";
 import { dataplaneTexts, type FelixConfig, loadFelixConfig, type LocalSources } from "./felix-config.ts";
 
 /** What the graph and the dataplane are started with: local settings, the datastore's, and what the pools ask for. */

@@ -1,7 +1,7 @@
 import { type CalcGraphConfig, probeConfig, withEncapsulation } from "@bulrush/calc";
 import { felixParametersOf } from "@bulrush/datastore";
 import type { Update } from "@bulrush/model";
-import { bool, oneOf, optional, type ParameterType } from "@bulrush/service";
+import { bool, oneOf, optional, type ParameterType } from "@bulrush/config";
 
 /**
  * How an agent would start its graph on these contents: from the settings in the datastore, with `overrides` (by name in

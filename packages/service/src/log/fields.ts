@@ -1,4 +1,4 @@
-import { isSecretName, REDACTED } from "../redact.ts";
+import { isSecretName, REDACTED } from "@bulrush/config";
 import type { LogFields } from "./logger.ts";
 
 const MAX_DEPTH = 5;

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import type { LoadedConfig } from "../config/load.ts";
+import type { LoadedConfig } from "@bulrush/config";
 import { type RootLogger } from "./create-logger.ts";
 import { type LogSettings, openLog } from "./open-log.ts";
 import type { SwitchableLogger } from "./switchable-logger.ts";

@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import type { LoadedConfig } from "../config/load.ts";
+import type { LoadedConfig } from "@bulrush/config";
 import { memoryLogger } from "./memory-logger.ts";
 import { liveLog } from "./live-log.ts";
 import { type LogSettings, openLog } from "./open-log.ts";

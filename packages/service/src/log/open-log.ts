@@ -1,4 +1,4 @@
-import type { LoadedConfig } from "../config/load.ts";
+import type { LoadedConfig } from "@bulrush/config";
 import { createLogger, type LogOutput, type RootLogger } from "./create-logger.ts";
 import type { Logger } from "./logger.ts";
 import { type LogSeverity, logLevelOf } from "./severity.ts";

@@ -1,6 +1,6 @@
 import { SYNC_PORT } from "@bulrush/proto";
 import { tryParseSelector } from "@bulrush/selector";
-import { loadConfig, type LoadedConfig } from "@bulrush/service";
+import { loadConfig, type LoadedConfig } from "@bulrush/config";
 import { DEFAULT_SERVER_SETTINGS, type SyncServerSettings } from "../server/settings.ts";
 import type { SyncTlsSettings } from "../server/tls-material.ts";
 import type { TyphaConfig } from "./typha-config.ts";

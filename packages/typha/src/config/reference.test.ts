@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
-import { renderReference } from "@bulrush/service";
+import { renderReference } from "@bulrush/config";
 import { DEFAULT_CONFIG_FILE } from "./load-typha-config.ts";
 import { TYPHA_TABLE } from "./typha-table.ts";
 

@@ -1,22 +1,20 @@
+import { CLIENT_AUTH_MODES, LOG_SEVERITIES, type LogSeverity } from "@bulrush/service";
 import {
   authority,
   bool,
-  CLIENT_AUTH_MODES,
   type ConfigTable,
   defineConfig,
   endpointList,
   file,
   host,
   int,
-  LOG_SEVERITIES,
-  type LogSeverity,
   oneOf,
   optional,
   type Parameter,
   port,
   seconds,
   text,
-} from "@bulrush/service";
+} from "@bulrush/config";
 import type { TyphaConfig } from "./typha-config.ts";
 
 function severity(doc: string, more: { readonly noEffect?: string } = {}): Parameter<LogSeverity> {

@@ -4,7 +4,9 @@ import {
   DatastoreError,
   withEtcdSettings,
 } from "@bulrush/datastore";
-import { type LoadedConfig, readSettingsFile, type TriedSettings } from "@bulrush/service";
+import type { TriedSettings } from "@bulrush/service";
+import { readSettingsFile } from "@bulrush/config/node";
+import type { LoadedConfig } from "@bulrush/config";
 import { DEFAULT_CONFIG_FILE, loadTyphaConfig } from "../config/load-typha-config.ts";
 import type { TyphaConfig } from "../config/typha-config.ts";
 

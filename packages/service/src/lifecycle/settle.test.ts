@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { ManualClock } from "@bulrush/base";
 import { memoryLogger } from "../log/memory-logger.ts";
-import { readSettingsFile } from "./settings-file.ts";
+import { readSettingsFile } from "@bulrush/config";
 import { settle } from "./settle.ts";
 
 test("settle() tries every second until the settings are good, and says the same thing once", async () => {
