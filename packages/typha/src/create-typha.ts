@@ -11,22 +11,19 @@ import { cachesView, clientsView } from "./admin/make-views.ts";
 import type { StatusView } from "./admin/views.ts";
 import { RANDOM_PORT, syncPort, syncServerSettings, syncTlsSettings } from "./config/load-typha-config.ts";
 import type { TyphaConfig } from "./config/typha-config.ts";
-import { DatastoreStart } from "./datastore-start.ts";
-import { NodeCounter } from "./limit/node-counter.ts";
-import { createTyphaBalancer, type TyphaBalancer } from "./limit/typha-balancer.ts";
+import { DatastoreStart } from "./pipeline/datastore-start.ts";
+import { NodeCounter } from "./rebalance/node-counter.ts";
+import { createTyphaBalancer, type TyphaBalancer } from "./rebalance/typha-balancer.ts";
 import { registerKindMetrics } from "./pipeline/kind-metrics.ts";
-import { timeText } from "./pipeline/kind-words.ts";
+import { timeText } from "./pipeline/kind-status.ts";
 import { datastoreSyncer, Pipeline } from "./pipeline/pipeline.ts";
 import { createPipelineMetrics, type PipelineMetrics } from "./pipeline/pipeline-metrics.ts";
 import { createServerMetrics, type ServerMetrics } from "./server/server-metrics.ts";
 import type { SyncServerSettings } from "./server/settings.ts";
-import { propagationView } from "./server/propagation.ts";
-import { TyphaHealth } from "./typha-health.ts";
+import { SyncListener } from "./server/listener.ts";
+import { SyncServer } from "./server/sync-server.ts";
+import { TyphaHealth } from "./admin/health.ts";
 import { VERSION } from "./version.ts";
-import { OwnThread } from "./workers/own-thread.ts";
-import type { Serving } from "./workers/serving.ts";
-import { type StartThread, startThread } from "./workers/start-thread.ts";
-import { WorkerPool } from "./workers/worker-pool.ts";
 
 /** What a server has of its process. What it opens it closes; what is handed in stays the caller's. */
 export interface TyphaDependencies {
@@ -52,8 +49,6 @@ export interface TyphaDependencies {
   readonly openServices?: () => Promise<DatastoreWriter>;
   /** Told to clients in the welcome: the host's or pod's name. */
   readonly serverName: string;
-  /** Starts a connection worker, where the settings ask for any. Default: a thread of its own, with the system's clock. */
-  readonly startThread?: StartThread;
 }
 
 /** A Typha: everything but the process around it. */
@@ -77,7 +72,6 @@ export interface Typha {
  *    it works)                                                                | breadcrumbs, snapshots
  *                                                                             v
  *   sync port --> SyncListener --TLS, upgrade--> SyncServer: sessions, fan-out, sweep, drain
- *                 (both in this thread, `OwnThread`, or in each of the workers of a `WorkerPool`: see there)
  *                                                                             |
  *   admin port --> admin API (clients, caches, status) <----------------------+
  *                                                                             |
@@ -106,7 +100,7 @@ class WiredTypha implements Typha {
   readonly #pipelineMetrics: PipelineMetrics;
   readonly #serverMetrics: ServerMetrics;
   readonly #pipelines: readonly Pipeline[];
-  readonly #serving: Serving;
+  readonly #server: SyncServer;
   readonly #health: TyphaHealth;
   readonly #nodes: NodeCounter;
   readonly #balance: TyphaBalancer | undefined;
@@ -115,7 +109,7 @@ class WiredTypha implements Typha {
   readonly #listening: PromiseWithResolvers<AddressInfo> = Promise.withResolvers();
   readonly #adminListening: PromiseWithResolvers<AddressInfo | undefined> = Promise.withResolvers();
   #driver: DatastoreDriver | undefined = undefined;
-  #isStarted = false;
+  #listener: SyncListener | undefined = undefined;
   #datastoreProblem: string | undefined = "The datastore is not open yet";
   #startProblem: string | undefined = undefined;
   #admin: AdminApi | undefined = undefined;
@@ -135,7 +129,16 @@ class WiredTypha implements Typha {
     this.#serverMetrics = createServerMetrics(metrics);
     this.#pipelines = SYNCER_TYPES.map((type) => this.#createPipeline(type));
     registerKindMetrics(metrics, this.#pipelines);
-    this.#serving = config.Workers > 0 ? this.#serveInWorkers() : this.#serveHere();
+    this.#server = new SyncServer({
+      settings: this.#settings,
+      streams: this.#pipelines.map(({ stream }) => stream),
+      clock,
+      random,
+      defer: (callback) => void setImmediate(callback),
+      logger,
+      metrics: this.#serverMetrics,
+      namePeers: () => this.#balance?.balancer.namePeers() ?? [],
+    });
     this.#balance = createTyphaBalancer({
       config,
       clock,
@@ -144,7 +147,7 @@ class WiredTypha implements Typha {
       metrics,
       serverMetrics: this.#serverMetrics,
       instance: deps.newEpoch(),
-      streams: () => this.#serving.streams(),
+      sessions: () => this.#server.sessions(),
       syncerTypes: SYNCER_TYPES.length,
       openServices: deps.openServices ?? (() => Promise.reject(new Error("There is no Kubernetes API"))),
       countNodes: () => this.#nodes.count,
@@ -152,7 +155,7 @@ class WiredTypha implements Typha {
     });
     metrics.gaugeFrom(
       { name: "bulrush_typha_certificate_expiry_timestamp_seconds", help: "End of the server certificate; 0: no TLS" },
-      () => (this.#serving.certificateExpiresAtMs() ?? 0) / 1000,
+      () => (this.#listener?.certificateExpiresAtMs() ?? 0) / 1000,
     );
     this.#health = new TyphaHealth({
       health,
@@ -161,17 +164,19 @@ class WiredTypha implements Typha {
       staleAfterMs: config.StaleAfterSecs * 1000,
       datastoreProblem: () => this.#startProblem ?? this.#datastoreProblem,
       serverProblem: () => this.#serverProblem(),
-      serverNotices: () => this.#serving.notices(),
-      streams: () => this.#serving.streamCount,
+      serverNotices: () => {
+        const problem = this.#listener?.certificateProblem();
+        return problem === undefined ? [] : [`new certificates are not used: ${problem}`];
+      },
+      streams: () => this.#server.sessions().length,
       onReport: () => this.#pipelineMetrics.collect(this.#pipelines.map(({ cache }) => cache)),
     });
   }
 
   start(): void {
-    this.#isStarted = true;
-    this.#serving.start();
+    this.#listener = this.#listen();
     this.#balance?.balancer.start();
-    void this.#serving.listening.then((address) => {
+    void this.#listener.listening.then((address) => {
       this.#health.report();
       this.#listening.resolve(address);
     });
@@ -188,9 +193,9 @@ class WiredTypha implements Typha {
   async #stop(): Promise<void> {
     this.#stopping.abort(new Error("Typha stops"));
     this.#health.report();
-    this.#serving.stopListening();
-    await this.#serving.drain();
-    await this.#serving.close();
+    this.#listener?.close();
+    await this.#server.drain();
+    this.#server.close();
     await this.#balance?.close();
     for (const pipeline of this.#pipelines) await pipeline.stop();
     await this.#driver?.close();
@@ -199,55 +204,19 @@ class WiredTypha implements Typha {
     this.#health.close();
   }
 
-  #serveHere(): Serving {
-    const { clock, random, logger } = this.#deps;
-    const metrics = this.#serverMetrics;
-    return new OwnThread({
-      server: {
-        settings: this.#settings,
-        streams: this.#pipelines.map(({ stream }) => stream),
-        clock,
-        random,
-        defer: (callback) => void setImmediate(callback),
-        logger,
-        metrics,
-        namePeers: () => this.#balance?.balancer.namePeers() ?? [],
-      },
-      listener: {
-        host: this.#config.ServerHost,
-        port: syncPort(this.#config),
-        tls: syncTlsSettings(this.#config),
-        handshakeTimeoutMs: this.#settings.handshakeTimeoutMs,
-        clock,
-        random,
-        logger,
-        metrics,
-        onTlsReloaded: (material) => this.#admin?.useCertificates(material),
-        load: (reserve) => this.#load(reserve),
-      },
-    });
-  }
-
-  #serveInWorkers(): Serving {
-    const { clock, random, logger, metrics } = this.#deps;
-    return new WorkerPool({
-      count: this.#config.Workers,
-      settings: this.#settings,
-      streams: this.#pipelines.map(({ cache, stream }) => ({ ...stream, cache })),
+  #listen(): SyncListener {
+    return new SyncListener({
+      ...this.#deps,
       host: this.#config.ServerHost,
       port: syncPort(this.#config),
       tls: syncTlsSettings(this.#config),
-      clock,
-      random,
-      yieldTurn: () => new Promise((resolve) => setImmediate(resolve)),
-      logger,
-      metrics,
-      serverMetrics: this.#serverMetrics,
-      startThread: this.#deps.startThread ?? startThread,
-      load: (reserve) => this.#load(reserve),
-      peerTargets: () => this.#balance?.balancer.peerTargets() ?? [],
-      sentTo: (address) => this.#balance?.balancer.sentTo(address),
+      handshakeTimeoutMs: this.#settings.handshakeTimeoutMs,
+      metrics: this.#serverMetrics,
+      log: this.#server.log,
+      onAccepted: (transport, deadlineMs) => this.#server.accept(transport, deadlineMs),
+      onRefused: (transport, reason) => this.#server.refuse(transport, "identity", reason),
       onTlsReloaded: (material) => this.#admin?.useCertificates(material),
+      load: (reserve) => this.#load(reserve),
     });
   }
 
@@ -266,10 +235,9 @@ class WiredTypha implements Typha {
       metrics: this.#pipelineMetrics.cache(type),
       epoch: newEpoch(),
       yieldTurn: () => new Promise((resolve) => setImmediate(resolve)),
-      clients: () => this.#serving.connectionCount,
+      clients: () => this.#server.connectionCount,
       maxBatch: Math.max(1, SnapshotCacheMaxBatchSize),
       retainBytes: ResumeMaxBytes,
-      forThreads: this.#config.Workers > 0,
     });
   }
 
@@ -339,11 +307,8 @@ class WiredTypha implements Typha {
           host: host === "" ? "0.0.0.0" : host,
           port: port === RANDOM_PORT ? 0 : port,
           tls: syncTlsSettings(this.#config),
-          clients: async () => clientsView(await this.#serving.clients(), this.#pipelines),
-          caches: async () => {
-            const samples = await this.#serving.propagation();
-            return cachesView(this.#pipelines, (type) => propagationView(samples.get(type) ?? []));
-          },
+          clients: () => clientsView(this.#server, this.#pipelines),
+          caches: () => cachesView(this.#pipelines, (type) => this.#server.propagation(type).view()),
           compare: (question) => this.#compare(question),
           nodes: () => ({ nodes: this.#nodes.agentNodes() ?? null }),
           status: () => this.#statusView(),
@@ -367,7 +332,7 @@ class WiredTypha implements Typha {
 
   #serverProblem(): string | undefined {
     if (this.#stopping.signal.aborted) return "draining: clients are sent elsewhere";
-    return this.#isStarted ? this.#serving.problem() : "not started";
+    return this.#listener === undefined ? "not started" : this.#listener.problem();
   }
 
   #compare(question: CompareQuestion): CompareAnswer | undefined {
@@ -407,8 +372,8 @@ class WiredTypha implements Typha {
       ready,
       health: text,
       connections: {
-        open: this.#serving.connectionCount,
-        streaming: this.#serving.streamCount,
+        open: this.#server.connectionCount,
+        streaming: this.#server.sessions().length,
         limit: this.#settings.maxConnections,
       },
       balance: this.#balance?.balancer.view() ?? null,

@@ -5,7 +5,7 @@ import fastify, { type FastifyInstance } from "fastify";
 import { messageOf } from "@bulrush/base";
 import { TyphaError } from "../errors.ts";
 import type { SyncTlsSettings, TlsFiles } from "../server/tls-material.ts";
-import { forecastLimit } from "../limit/limit-forecast.ts";
+import { forecastLimit } from "../rebalance/limit-forecast.ts";
 import { CONSOLE_HEADERS, type ConsoleFile } from "./console-files.ts";
 import { type CompareAnswer, type CompareQuestion, MAX_COMPARED, parseCompareQuestion } from "./compare.ts";
 import { parseForecastQuestion } from "./forecast-question.ts";

@@ -1,4 +1,4 @@
-import type { ForecastInputs } from "../limit/limit-forecast.ts";
+import type { ForecastInputs } from "../rebalance/limit-forecast.ts";
 
 const MAX = 1_000_000_000;
 

@@ -2,13 +2,16 @@ import type { SyncerType } from "@bulrush/proto";
 import type { Pipeline } from "../pipeline/pipeline.ts";
 import type { ClientSession } from "../server/client-session.ts";
 import type { PropagationView } from "../server/propagation.ts";
+import type { SyncServer } from "../server/sync-server.ts";
 import type { CachesView, CacheView, ClientsView, ClientView } from "./views.ts";
 
 /** All streams, oldest first, beside the newest sequence of each one's cache. */
-export function clientsView(clients: readonly ClientView[], pipelines: readonly Pipeline[]): ClientsView {
+export function clientsView(server: SyncServer, pipelines: readonly Pipeline[]): ClientsView {
   const heads = new Map(pipelines.map(({ type, cache }) => [type, cache.head.sequence]));
   return {
-    clients: clients
+    clients: server
+      .sessions()
+      .flatMap((session) => clientView(session, server.isDuplicate(session)) ?? [])
       .map((client) => ({ ...client, serverSequence: heads.get(client.syncer) ?? 0 }))
       // ISO 8601 of one length: in the order of time.
       .toSorted((a, b) => (a.connectedAt < b.connectedAt ? -1 : Number(a.connectedAt > b.connectedAt))),
@@ -16,7 +19,7 @@ export function clientsView(clients: readonly ClientView[], pipelines: readonly 
 }
 
 /** A session without a hello is nobody yet. `duplicate`: another live client has its node name. */
-export function clientView(session: ClientSession, duplicate: boolean): ClientView | undefined {
+function clientView(session: ClientSession, duplicate: boolean): ClientView | undefined {
   const { hello, stream } = session;
   if (hello === undefined || stream === undefined) return undefined;
   const place = stream.place();

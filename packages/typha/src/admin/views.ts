@@ -1,7 +1,7 @@
 import type { SyncStatus } from "@bulrush/model";
 import type { ProtectionReport, SyncerType, Welcome } from "@bulrush/proto";
 import type { PropagationView } from "../server/propagation.ts";
-import type { LimitReason } from "../limit/connection-limit.ts";
+import type { LimitReason } from "../rebalance/connection-limit.ts";
 
 /** GET /api/v1/clients: one entry per stream, oldest first. Times are ISO 8601, ages and lags milliseconds. */
 export interface ClientsView {

@@ -35,7 +35,6 @@ export interface TyphaConfig extends LogSettings, MetricsSettings {
   readonly CAFile: string;
   readonly ClientCN: string;
   readonly ClientURISAN: string;
-  readonly Workers: number;
 
   readonly AdminHost: string;
   readonly AgentNodeSelector: string;

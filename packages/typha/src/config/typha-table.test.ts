@@ -148,7 +148,6 @@ const ROWS: readonly Row[] = [
   ["ServerWriteTimeoutSecs", SECONDS, 120],
   ["ServerHost", HOST, ""],
   ["ServerPort", PORT, 0],
-  ["Workers", { takes: [["0", 0]], refuses: ["-1", "65"], none: 0 }, 0],
   ["AdminHost", HOST, "localhost"],
   ["AdminPort", PORT, 9097],
   ["AgentNodeSelector", TEXT, "kubernetes.io/os != 'windows'"],

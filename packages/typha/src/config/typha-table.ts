@@ -146,11 +146,6 @@ export const TYPHA_TABLE: ConfigTable<TyphaConfig> = defineConfig<TyphaConfig>({
     default: "",
     doc: "URI that must be among a client certificate's alternative names. With ClientCN too, either suffices.",
   },
-  Workers: {
-    type: int({ min: 0, max: 64 }),
-    default: 0,
-    doc: "Threads that serve the connections, on cores of their own; 0: the main thread does. Worth it only where one core is not enough.",
-  },
 
   AdminHost: {
     type: host(),

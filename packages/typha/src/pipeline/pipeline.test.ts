@@ -19,7 +19,6 @@ test("Pipeline has in its cache what it was told before it says how far it has r
     clients: () => 0,
     maxBatch: 100,
     retainBytes: 1 << 20,
-    forThreads: false,
   });
   const sources: SyncerCallbacks[] = [];
   pipeline.start((_, callbacks) => {

@@ -7,7 +7,7 @@ import { SnapshotCache } from "../cache/snapshot-cache.ts";
 import type { ServedStream } from "../server/sync-server.ts";
 import { CacheFeeder } from "./cache-feeder.ts";
 import { createFrameEncoders } from "./frame-encoder.ts";
-import { kindWords } from "./kind-words.ts";
+import { kindWords } from "./kind-status.ts";
 import type { CacheMetrics } from "./pipeline-metrics.ts";
 import { ReachedRevision } from "./reached-revision.ts";
 
@@ -25,8 +25,6 @@ export interface PipelineOptions {
   readonly maxBatch: number;
   /** Budget of the retained breadcrumbs. */
   readonly retainBytes: number;
-  /** Other threads serve the cache too. */
-  readonly forThreads: boolean;
 }
 
 /** Makes the source of a pipeline; it calls back from `start` on, and reads through what `observe` makes of its driver. */
@@ -72,7 +70,7 @@ export class Pipeline {
     this.cache = new SnapshotCache({
       syncer: type,
       epoch: options.epoch,
-      ...createFrameEncoders(options.clients, options.forThreads),
+      ...createFrameEncoders(options.clients),
       yieldTurn,
       nowMs: clock.nowMs(),
       maxBatch: options.maxBatch,

@@ -10,7 +10,7 @@ import {
   ProtoError,
   type RejectCode,
 } from "@bulrush/proto";
-import type { ServedCache } from "../cache/served-cache.ts";
+import type { SnapshotCache } from "../cache/snapshot-cache.ts";
 import { ClientStream } from "./client-stream.ts";
 import { InboundMeter } from "./inbound-meter.ts";
 import { openingFor, shouldWait } from "./opening.ts";
@@ -240,7 +240,7 @@ export class ClientSession {
     }
   }
 
-  #beginStream(hello: Hello, version: number, cache: ServedCache): void {
+  #beginStream(hello: Hello, version: number, cache: SnapshotCache): void {
     const context = this.#context;
     this.#state = "opening";
     this.#stream = new ClientStream(context, cache, hello.syncer, this.transport, () => this.#onWritten());
@@ -259,7 +259,7 @@ export class ClientSession {
   }
 
   /** Makes the answer to an accepted hello, and gives it. */
-  async #open(hello: Hello, version: number, cache: ServedCache): Promise<void> {
+  async #open(hello: Hello, version: number, cache: SnapshotCache): Promise<void> {
     try {
       const opening = await openingFor(hello, cache);
       if (this.#state === "opening" && this.#stream !== undefined) {

@@ -10,7 +10,7 @@ import {
 } from "@bulrush/proto";
 import type { Breadcrumb } from "../cache/breadcrumb.ts";
 import { PIECE_BYTES, type Snapshot } from "../cache/snapshot.ts";
-import type { ServedCache } from "../cache/served-cache.ts";
+import type { SnapshotCache } from "../cache/snapshot-cache.ts";
 import { LagWatch } from "./lag-watch.ts";
 import type { Opening } from "./opening.ts";
 import type { StreamMetrics } from "./server-metrics.ts";
@@ -66,7 +66,7 @@ export interface StreamPlace {
 export class ClientStream {
   readonly syncer: SyncerType;
   readonly #context: SessionContext;
-  readonly #cache: ServedCache;
+  readonly #cache: SnapshotCache;
   readonly #transport: Transport;
   readonly #metrics: StreamMetrics;
   readonly #onWritten: () => void;
@@ -106,7 +106,7 @@ export class ClientStream {
 
   constructor(
     context: SessionContext,
-    cache: ServedCache,
+    cache: SnapshotCache,
     syncer: SyncerType,
     transport: Transport,
     onWritten: () => void,

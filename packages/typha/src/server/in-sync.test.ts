@@ -1,19 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
-import { ManualClock, must } from "@bulrush/base";
+import { ManualClock } from "@bulrush/base";
 import type { SyncStatus } from "@bulrush/model";
 import { BucketDigests, bucketCountFor, type Hello, hashValue } from "@bulrush/proto";
-import { createMetrics, silentLogger } from "@bulrush/service";
 import fc from "fast-check";
 import { FakeTransport } from "../testing/fake-transport.ts";
 import { memoryServer } from "../testing/memory-server.ts";
-import { threadlessWorkers } from "../testing/threadless-workers.ts";
 import { settingUpdate } from "../testing/updates.ts";
 import { testHello } from "../testing/websocket-client.ts";
-import { WorkerPool } from "../workers/worker-pool.ts";
-import { createServerMetrics } from "./server-metrics.ts";
-import { DEFAULT_SERVER_SETTINGS } from "./settings.ts";
 
 const RUNS = process.env["BULRUSH_LONG_TESTS"] === "1" ? 10_000 : 100;
 /** Event loop turns after which the in-memory server has nothing left to do. */
@@ -34,31 +29,9 @@ const STEP: fc.Arbitrary<Step> = fc.oneof(
   fc.record({ turns: fc.nat(12) }),
 );
 
-async function run(steps: readonly Step[], useWorker: boolean): Promise<void> {
+async function run(steps: readonly Step[]): Promise<void> {
   const clock = new ManualClock(0);
   const { cache, server } = memoryServer(clock);
-  const threads = threadlessWorkers(clock, () => 0.5);
-  const metrics = createMetrics();
-  const pool = new WorkerPool({
-    count: 1,
-    settings: DEFAULT_SERVER_SETTINGS,
-    streams: [{ cache, upstreamAgeMs: () => 0, reached: () => undefined }],
-    host: "",
-    port: 0,
-    tls: undefined,
-    clock,
-    random: () => 0.5,
-    yieldTurn: () => turn(),
-    logger: silentLogger,
-    metrics,
-    serverMetrics: createServerMetrics(metrics),
-    startThread: threads.startThread,
-    load: () => "null",
-    peerTargets: () => [],
-    sentTo: () => {},
-    onTlsReloaded: () => {},
-  });
-  pool.start();
 
   // Every publish creates one breadcrumb, so a version is also a sequence number.
   let version = 0;
@@ -79,13 +52,13 @@ async function run(steps: readonly Step[], useWorker: boolean): Promise<void> {
       }[step.connect];
       const name = `client-${clients.length}`;
       const transport = new FakeTransport(name);
-      (useWorker ? must(threads.workers.get(1), "worker 1").server : server).accept(transport);
+      server.accept(transport);
       transport.send({ ...testHello(name), ...hello });
       clients.push({ transport, held, required: version });
     }
   }
   const received = clients.map((client) => ({ ...client, messages: [...client.transport.messages] }));
-  await pool.close();
+  server.close();
 
   for (const { messages, held: initial, required } of received) {
     let held = initial;
@@ -116,14 +89,11 @@ const CASES: Readonly<Record<string, readonly Step[]>> = {
   "a move from another server": [NEW, SETTLE, IN_SYNC, { connect: "other-epoch", behind: 0 }],
 };
 
-for (const useWorker of [false, true]) {
-  const title = `${useWorker ? "a connection worker" : "the main thread"} reports in-sync only once the client has caught up`;
-  for (const [name, steps] of Object.entries(CASES))
-    test(`${title}: ${name}`, { timeout: 60_000 }, () => run(steps, useWorker));
-  test(`${title}: random interleavings`, { timeout: 600_000 }, () =>
-    fc.assert(
-      fc.asyncProperty(fc.array(STEP, { maxLength: 25, size: "max" }), (steps) => run(steps, useWorker)),
-      { numRuns: RUNS },
-    ),
-  );
-}
+const title = "reports in-sync only once the client has caught up";
+for (const [name, steps] of Object.entries(CASES)) test(`${title}: ${name}`, { timeout: 60_000 }, () => run(steps));
+test(`${title}: random interleavings`, { timeout: 600_000 }, () =>
+  fc.assert(
+    fc.asyncProperty(fc.array(STEP, { maxLength: 25, size: "max" }), (steps) => run(steps)),
+    { numRuns: RUNS },
+  ),
+);

@@ -1,7 +1,7 @@
 import type { Hello, SyncerType, Welcome } from "@bulrush/proto";
 import type { Breadcrumb } from "../cache/breadcrumb.ts";
 import type { Snapshot } from "../cache/snapshot.ts";
-import type { ServedCache } from "../cache/served-cache.ts";
+import type { SnapshotCache } from "../cache/snapshot-cache.ts";
 
 /** How a stream begins: what the welcome says, and what goes before the chain. */
 export interface Opening {
@@ -23,9 +23,7 @@ export interface Opening {
  *  else ------------------------------> snapshot
  * ```
  */
-export async function openingFor(hello: Hello, cache: ServedCache): Promise<Opening> {
-  // The stream withholds statuses until the client reaches `cache.head`, so a mirror's head must be current.
-  if (cache.catchUp !== undefined) await cache.catchUp();
+export async function openingFor(hello: Hello, cache: SnapshotCache): Promise<Opening> {
   const held = heldCrumb(hello, cache);
   if (held !== undefined) return { resume: "deltas", crumb: held };
   if (hello.digests !== undefined) {
@@ -44,7 +42,7 @@ export async function openingFor(hello: Hello, cache: ServedCache): Promise<Open
  */
 export function shouldWait(
   hello: Hello,
-  cache: ServedCache,
+  cache: SnapshotCache,
   isBehind: (type: SyncerType, revision: number) => boolean,
 ): boolean {
   const { revision, syncer } = hello;
@@ -56,6 +54,6 @@ function holdsSomething({ digests, revision }: Hello): boolean {
   return digests !== undefined || revision !== undefined;
 }
 
-function heldCrumb({ resume }: Hello, cache: ServedCache): Breadcrumb | undefined {
+function heldCrumb({ resume }: Hello, cache: SnapshotCache): Breadcrumb | undefined {
   return resume?.epoch === cache.epoch ? cache.at(resume.sequence) : undefined;
 }

@@ -1,7 +1,7 @@
 import type { Clock } from "@bulrush/base";
 import type { GoodbyeCode, RejectCode, SyncerType } from "@bulrush/proto";
 import type { Logger } from "@bulrush/service";
-import type { ServedCache } from "../cache/served-cache.ts";
+import type { SnapshotCache } from "../cache/snapshot-cache.ts";
 import type { ClientSession } from "./client-session.ts";
 import type { LimitedLog } from "./limited-log.ts";
 import type { PropagationWindow } from "./propagation.ts";
@@ -24,7 +24,7 @@ export interface SessionContext {
   readonly metrics: ServerMetrics;
   readonly settings: SyncServerSettings;
   /** The streams that are served. */
-  readonly caches: ReadonlyMap<SyncerType, ServedCache>;
+  readonly caches: ReadonlyMap<SyncerType, SnapshotCache>;
   /** Numbers in [0, 1). */
   readonly random: () => number;
   /** Runs the callback after everything that waits now: `setImmediate`. */

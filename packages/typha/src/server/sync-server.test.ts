@@ -1,42 +1,28 @@
 import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";
 import { test } from "node:test";
-import { ManualClock, must } from "@bulrush/base";
+import { ManualClock } from "@bulrush/base";
 import { BucketDigests, encodeMessage, frameMessage, hashValue, type Hello } from "@bulrush/proto";
 import type { SyncStatus } from "@bulrush/model";
 import { createMetrics, memoryLogger } from "@bulrush/service";
 import { SnapshotCache } from "../cache/snapshot-cache.ts";
 import type { Reached } from "../pipeline/reached-revision.ts";
 import { FakeTransport } from "../testing/fake-transport.ts";
-import { threadlessWorkers } from "../testing/threadless-workers.ts";
 import { runTranscript } from "../testing/transcript.ts";
 import { settingUpdate } from "../testing/updates.ts";
 import { createServerMetrics } from "./server-metrics.ts";
 import { DEFAULT_SERVER_SETTINGS, type SyncServerSettings } from "./settings.ts";
-import { OwnThread } from "../workers/own-thread.ts";
-import type { Serving } from "../workers/serving.ts";
-import { WorkerPool, type WorkerPoolOptions } from "../workers/worker-pool.ts";
-import type { SyncServer } from "./sync-server.ts";
+import { clientsView } from "../admin/make-views.ts";
+import { SyncServer } from "./sync-server.ts";
 
 const DIRECTORY = new URL("testdata/", import.meta.url);
 
-/** Goodbyes to all, which each worker paces over its own clients. */
-const PACED_BY_EACH_WORKER = ["session-drain.txt", "session-stale.txt"];
-
 for (const name of readdirSync(DIRECTORY).filter((file) => file.startsWith("session-")))
-  for (const workers of PACED_BY_EACH_WORKER.includes(name) ? [0, 1] : [0, 1, 2]) {
-    test(`SyncServer behaves as in ${name}${workers === 0 ? "" : `, with ${workers} worker${workers === 1 ? "" : "s"}`}`, async () => {
-      const world = new World(workers);
-      await runTranscript(new URL(name, DIRECTORY), (command, args) => world.run(command, args));
-      await world.close();
-    });
-  }
-
-interface Served {
-  readonly serving: Serving;
-  /** The server of the next connection. */
-  readonly next: () => SyncServer;
-}
+  test(`SyncServer behaves as in ${name}`, async () => {
+    const world = new World();
+    await runTranscript(new URL(name, DIRECTORY), (command, args) => world.run(command, args));
+    world.server.close();
+  });
 
 /** A server with fake clients; commands as in the transcripts. */
 class World {
@@ -44,20 +30,14 @@ class World {
   readonly logger = memoryLogger();
   readonly metrics = createMetrics();
   readonly cache: SnapshotCache;
-  readonly #workers: number;
-  #serving: Serving;
-  /** A new connection's server. */
-  #next: () => SyncServer;
+  server: SyncServer;
   readonly clients = new Map<string, FakeTransport>();
   upstreamAgeMs = 250;
   peers: readonly string[] = [];
   reached: Reached | undefined = undefined;
   #readRecords = 0;
-  #onFacts: () => void = () => {};
 
-  /** With this many workers; 0: the server has no threads but this one. */
-  constructor(workers: number) {
-    this.#workers = workers;
+  constructor() {
     this.cache = new SnapshotCache({
       syncer: "felix",
       epoch: "first",
@@ -68,53 +48,25 @@ class World {
       reuseBytes: 0,
       retainBytes: 2000,
     });
-    ({ serving: this.#serving, next: this.#next } = this.#serve({}));
+    this.server = this.#serve({});
   }
 
-  async close(): Promise<void> {
-    await this.#serving.close();
-  }
-
-  #serve(changed: Partial<SyncServerSettings>): Served {
+  #serve(changed: Partial<SyncServerSettings>): SyncServer {
     const settings = { ...DEFAULT_SERVER_SETTINGS, serverName: "typha-1", ...changed };
     const { cache, clock, logger } = this;
     const random = (): number => 0.5;
     const streams = [{ cache, upstreamAgeMs: () => this.upstreamAgeMs, reached: () => this.reached }];
-    if (this.#workers > 0) return this.#serveInWorkers({ settings, streams, clock, random, logger });
     const metrics = createServerMetrics(createMetrics());
-    const { handshakeTimeoutMs } = settings;
-    const serving = new OwnThread({
-      server: { settings, streams, clock, random, defer: setImmediate, logger, metrics, namePeers: () => this.peers },
-      listener: { host: "", port: 0, tls: undefined, handshakeTimeoutMs, clock, random, logger, metrics },
-    });
-    return { serving, next: () => serving.server };
-  }
-
-  #serveInWorkers(options: Pick<WorkerPoolOptions, "settings" | "streams" | "clock" | "random" | "logger">): Served {
-    const { startThread, workers } = threadlessWorkers(this.clock, options.random);
-    const metrics = createMetrics();
-    const pool = new WorkerPool({
-      ...options,
-      count: this.#workers,
-      host: "",
-      port: 0,
-      tls: undefined,
-      yieldTurn: settle,
+    return new SyncServer({
+      settings,
+      streams,
+      clock,
+      random,
+      defer: setImmediate,
+      logger,
       metrics,
-      serverMetrics: createServerMetrics(metrics),
-      startThread,
-      load: () => "null",
-      peerTargets: () => this.peers.map((address, index) => ({ address, weight: 1000 ** -index })),
-      sentTo: () => {},
-      onTlsReloaded: () => {},
+      namePeers: () => this.peers,
     });
-    pool.start();
-    let turn = 0;
-    this.#onFacts = () => pool.postFacts();
-    return {
-      serving: pool,
-      next: () => must(workers.get((turn++ % this.#workers) + 1), "a worker").server,
-    };
   }
 
   async run(command: string, args: readonly string[]): Promise<string> {
@@ -122,8 +74,8 @@ class World {
     const client = this.clients.get(name);
     switch (command) {
       case "server":
-        await this.#serving.close();
-        ({ serving: this.#serving, next: this.#next } = this.#serve(numbers(args)));
+        this.server.close();
+        this.server = this.#serve(numbers(args));
         await turns();
         return "ok";
       case "publish": {
@@ -135,13 +87,13 @@ class World {
       case "connect": {
         const transport = new FakeTransport(`10.0.0.${this.clients.size + 1}:4000`);
         this.clients.set(name, transport);
-        this.#next().accept(transport);
+        this.server.accept(transport);
         break;
       }
       case "refuse": {
         const transport = new FakeTransport(`10.0.0.${this.clients.size + 1}:4000`);
         this.clients.set(name, transport);
-        this.#next().refuse(transport, "identity", 'Certificate has common name "x", required is "typha-client"');
+        this.server.refuse(transport, "identity", 'Certificate has common name "x", required is "typha-client"');
         break;
       }
       case "hello":
@@ -164,14 +116,12 @@ class World {
         break;
       case "upstream-age":
         this.upstreamAgeMs = Number(name) * 1000;
-        await this.#tellFacts();
         return "ok";
       case "revision":
         this.reached = { revision: Number(name), isWhole: args[1] !== "torn" };
         return "ok";
       case "peers":
         this.peers = args;
-        await this.#tellFacts();
         return "ok";
       case "block":
         if (client !== undefined) client.reading = false;
@@ -186,20 +136,15 @@ class World {
         await this.clock.advance(Number(name) * 1000);
         break;
       case "drain":
-        void this.#serving.drain().then(() => this.logger.info("Drained"));
+        void this.server.drain().then(() => this.logger.info("Drained"));
         break;
       case "places":
-        return await this.#places();
+        return this.#places();
       default:
         assert.fail(`Unknown command ${command}`);
     }
     await turns();
     return this.#report();
-  }
-
-  async #tellFacts(): Promise<void> {
-    this.#onFacts();
-    await turns();
   }
 
   /** What every client received and what was logged since the last report. */
@@ -221,8 +166,8 @@ class World {
     return lines.join("\n") || "silence";
   }
 
-  async #places(): Promise<string> {
-    const clients = await this.#serving.clients();
+  #places(): string {
+    const clients = clientsView(this.server, []).clients;
     const lines = clients.map(({ hostname, sentSequence, appliedSequence, lagMs, duplicate }) => {
       const place = `sent ${sentSequence} applied ${appliedSequence ?? "none"} lag ${lagMs} ms`;
       return `${hostname} ${place}${duplicate ? ", duplicate" : ""}`;
@@ -268,7 +213,7 @@ const RAW: Readonly<Record<string, [bytes: Uint8Array, binary?: boolean]>> = {
   "server-message": [encodeMessage({ type: "status", sequence: 1, status: "in-sync" })],
 };
 
-/** Enough for everything that needs no time, messages between workers included. */
+/** Enough for everything that needs no time. */
 async function turns(): Promise<void> {
   for (let turn = 0; turn < 60; turn++) await settle();
 }

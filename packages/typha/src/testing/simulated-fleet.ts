@@ -1,7 +1,7 @@
 import { type ManualClock, must, type Random } from "@bulrush/base";
 import { silentLogger } from "@bulrush/service";
-import { Balancer, type BalancedStream, type BalancerSettings, type Reserve } from "../limit/balancer.ts";
-import type { TyphaEndpoint } from "../limit/typha-endpoints.ts";
+import { Balancer, type BalancedStream, type BalancerSettings, type Reserve } from "../rebalance/balancer.ts";
+import type { TyphaEndpoint } from "../rebalance/typha-endpoints.ts";
 
 /** A connected client of the simulation. */
 interface SimClient {

@@ -1,7 +1,7 @@
 import type { CancelTimer, Clock } from "@bulrush/base";
 import type { HealthAggregator, HealthReporter } from "@bulrush/service";
-import { timeText } from "./pipeline/kind-words.ts";
-import type { Pipeline } from "./pipeline/pipeline.ts";
+import { timeText } from "../pipeline/kind-status.ts";
+import type { Pipeline } from "../pipeline/pipeline.ts";
 
 export interface TyphaHealthOptions {
   readonly health: HealthAggregator;

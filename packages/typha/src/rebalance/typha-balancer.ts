@@ -3,6 +3,7 @@ import type { DatastoreWriter } from "@bulrush/datastore";
 import type { Logger, Metrics } from "@bulrush/service";
 import { syncTlsSettings } from "../config/load-typha-config.ts";
 import type { TyphaConfig } from "../config/typha-config.ts";
+import type { ClientSession } from "../server/client-session.ts";
 import type { ServerMetrics } from "../server/server-metrics.ts";
 import { askLoad } from "./ask-load.ts";
 import { type BalancedStream, Balancer } from "./balancer.ts";
@@ -17,8 +18,7 @@ export interface TyphaBalancerOptions {
   readonly metrics: Metrics;
   readonly serverMetrics: ServerMetrics;
   readonly instance: string;
-  /** Those that may be handed over. */
-  readonly streams: () => readonly BalancedStream[];
+  readonly sessions: () => readonly ClientSession[];
   /** Streams that are served. */
   readonly syncerTypes: number;
   /** The Kubernetes API, where the Service is. May fail; then it is opened anew at the next count. */
@@ -66,7 +66,7 @@ export function createTyphaBalancer(options: TyphaBalancerOptions): TyphaBalance
     },
     countNodes: options.countNodes,
     askLoad: (address, reserve, signal) => askLoad(address, reserve, tls, signal),
-    streams: options.streams,
+    streams: () => options.sessions().flatMap((session) => balancedStream(session) ?? []),
     takesClients: options.takesClients,
   });
   return {
@@ -76,5 +76,17 @@ export function createTyphaBalancer(options: TyphaBalancerOptions): TyphaBalance
       await reader?.close();
       reader = undefined;
     },
+  };
+}
+
+/** Returns undefined for a session that cannot be handed over to another server. */
+function balancedStream(session: ClientSession): BalancedStream | undefined {
+  const { hello, state, connectedAtMs, isLeaving } = session;
+  if (hello === undefined || state !== "streaming" || isLeaving) return undefined;
+  return {
+    clientId: hello.clientId,
+    type: hello.syncer,
+    connectedAtMs,
+    goodbye: (reason, peers) => session.handOver(reason, peers),
   };
 }

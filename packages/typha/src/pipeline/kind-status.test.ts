@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { KindReport } from "@bulrush/datastore";
 import { createMetrics } from "@bulrush/service";
 import { registerKindMetrics } from "./kind-metrics.ts";
-import { kindWords } from "./kind-words.ts";
+import { kindWords } from "./kind-status.ts";
 
 const NOON_MS = Date.UTC(2026, 10, 30, 12);
 const WELL: KindReport = { kind: "Node", status: "in-sync", upstreamAgeMs: 5, keys: 3 };

@@ -143,22 +143,13 @@ export class Balancer {
 
   /** Servers to name to a client that has to leave: those with the fewest streams most often. */
   namePeers(): readonly string[] {
-    const names = pickPeers(this.peerTargets(), this.#options.random);
-    if (names[0] !== undefined) this.sentTo(names[0]);
-    return names;
-  }
-
-  /** Servers that have room, for `pickPeers`. */
-  peerTargets(): readonly ShedTarget[] {
-    return this.#peers.known(this.#options.clock.monotonicMs()).flatMap(({ address, streams, limit }) => {
+    const targets = this.#peers.known(this.#options.clock.monotonicMs()).flatMap(({ address, streams, limit }) => {
       const weight = (limit - streams) / (1 + streams);
       return weight > 0 ? [{ address, weight }] : [];
     });
-  }
-
-  /** A client was told to go there, if it can. */
-  sentTo(address: string): void {
-    this.#peers.sent(address);
+    const names = pickPeers(targets, this.#options.random);
+    if (names[0] !== undefined) this.#peers.sent(names[0]);
+    return names;
   }
 
   /** What the limit is worked out from at the moment, and what comes out. */

@@ -3,8 +3,8 @@ import { test } from "node:test";
 import { ManualClock } from "@bulrush/base";
 import { HealthAggregator } from "@bulrush/service";
 import type { KindReport } from "@bulrush/datastore";
-import type { Pipeline } from "./pipeline/pipeline.ts";
-import { TyphaHealth } from "./typha-health.ts";
+import type { Pipeline } from "../pipeline/pipeline.ts";
+import { TyphaHealth } from "./health.ts";
 
 const WORDS = "Tier is not in sync: List failed (DATASTORE_UNAUTHORIZED, since 2026-11-30T12:00:00Z)";
 
