@@ -75,6 +75,9 @@ importers:
       '@bulrush/console':
         specifier: workspace:*
         version: link:../packages/console
+      '@bulrush/convert':
+        specifier: workspace:*
+        version: link:../packages/convert
       '@bulrush/ctl':
         specifier: workspace:*
         version: link:../packages/ctl
@@ -84,6 +87,9 @@ importers:
       '@bulrush/ip':
         specifier: workspace:*
         version: link:../packages/ip
+      '@bulrush/ipam':
+        specifier: workspace:*
+        version: link:../packages/ipam
       '@bulrush/model':
         specifier: workspace:*
         version: link:../packages/model
@@ -141,6 +147,9 @@ importers:
       '@bulrush/config':
         specifier: workspace:*
         version: link:../config
+      '@bulrush/convert':
+        specifier: workspace:*
+        version: link:../convert
       '@bulrush/dataplane':
         specifier: workspace:*
         version: link:../dataplane
@@ -150,6 +159,9 @@ importers:
       '@bulrush/ip':
         specifier: workspace:*
         version: link:../ip
+      '@bulrush/ipam':
+        specifier: workspace:*
+        version: link:../ipam
       '@bulrush/model':
         specifier: workspace:*
         version: link:../model
@@ -229,6 +241,21 @@ importers:
         specifier: 11.2.0
         version: 11.2.0
 
+  packages/convert:
+    dependencies:
+      '@bulrush/base':
+        specifier: workspace:*
+        version: link:../base
+      '@bulrush/ip':
+        specifier: workspace:*
+        version: link:../ip
+      '@bulrush/model':
+        specifier: workspace:*
+        version: link:../model
+      '@bulrush/selector':
+        specifier: workspace:*
+        version: link:../selector
+
   packages/ctl:
     dependencies:
       '@bulrush/base':
@@ -240,6 +267,9 @@ importers:
       '@bulrush/config':
         specifier: workspace:*
         version: link:../config
+      '@bulrush/convert':
+        specifier: workspace:*
+        version: link:../convert
       '@bulrush/dataplane':
         specifier: workspace:*
         version: link:../dataplane
@@ -249,6 +279,9 @@ importers:
       '@bulrush/ip':
         specifier: workspace:*
         version: link:../ip
+      '@bulrush/ipam':
+        specifier: workspace:*
+        version: link:../ipam
       '@bulrush/model':
         specifier: workspace:*
         version: link:../model
@@ -303,6 +336,9 @@ importers:
       '@bulrush/base':
         specifier: workspace:*
         version: link:../base
+      '@bulrush/convert':
+        specifier: workspace:*
+        version: link:../convert
       '@bulrush/ip':
         specifier: workspace:*
         version: link:../ip
@@ -326,6 +362,27 @@ importers:
         version: 2.9.1
 
   packages/ip: {}
+
+  packages/ipam:
+    dependencies:
+      '@bulrush/base':
+        specifier: workspace:*
+        version: link:../base
+      '@bulrush/convert':
+        specifier: workspace:*
+        version: link:../convert
+      '@bulrush/datastore':
+        specifier: workspace:*
+        version: link:../datastore
+      '@bulrush/ip':
+        specifier: workspace:*
+        version: link:../ip
+      '@bulrush/model':
+        specifier: workspace:*
+        version: link:../model
+      '@bulrush/selector':
+        specifier: workspace:*
+        version: link:../selector
 
   packages/model:
     dependencies:
@@ -420,6 +477,9 @@ importers:
       '@bulrush/config':
         specifier: workspace:*
         version: link:../config
+      '@bulrush/convert':
+        specifier: workspace:*
+        version: link:../convert
       '@bulrush/datastore':
         specifier: workspace:*
         version: link:../datastore

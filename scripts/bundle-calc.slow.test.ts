@@ -4,7 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { Browser, skipWithoutBrowser } from "../e2e/src/tests/console/browser.ts";
-import { convertResources, loadManifests } from "../packages/datastore/src/index.ts";
+import { convertResources } from "../packages/convert/src/index.ts";
+import { loadManifests } from "../packages/datastore/src/index.ts";
 import { formatValue } from "../packages/model/src/index.ts";
 import { bundleCalc } from "./bundle-calc.ts";
 

@@ -1,6 +1,6 @@
 import { CALICO_CRD_V1, CALICO_V3, SYNCER_TYPES } from "../packages/model/src/index.ts";
 import { toYaml } from "../packages/model/src/crd/yaml.ts";
-import { sourcesOf } from "../packages/datastore/src/kubernetes/driver/source.ts";
+import { sourcesOf } from "../packages/datastore/src/drivers/kubernetes/driver/source.ts";
 import { kindsOf } from "../packages/datastore/src/syncer/table.ts";
 
 /** Where the role stands, from the root of the project on. */

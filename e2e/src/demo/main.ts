@@ -1,6 +1,6 @@
 import { mkdirSync } from "node:fs";
 import { join, relative } from "node:path";
-import { formatProblem } from "@bulrush/datastore";
+import { formatProblem } from "@bulrush/convert";
 import { formatAddress } from "@bulrush/ip";
 import { buildConsole } from "@bulrush/console";
 import { ADMIN_PORT } from "../harness/lab/cluster.ts";

@@ -1,4 +1,4 @@
-import { convertResources } from "@bulrush/datastore";
+import { convertResources } from "@bulrush/convert";
 import { formatAddress, formatCidr, cidrOf, parseAddress } from "@bulrush/ip";
 import { CALICO_V3, type Resource } from "@bulrush/model";
 import { openRouteConnection } from "@bulrush/netlink";

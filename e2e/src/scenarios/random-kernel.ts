@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import { seededRandom } from "@bulrush/base";
-import { convertResources } from "@bulrush/datastore";
+import { convertResources } from "@bulrush/convert";
 import { parseAddress } from "@bulrush/ip";
 import type { Resource } from "@bulrush/model";
 import type { Judge } from "../harness/lab/verdicts.ts";

@@ -2,7 +2,7 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import { createServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
-import { SERVER_CERTIFICATE, SERVER_KEY } from "../src/kubernetes/testing/server-certificate.ts";
+import { SERVER_CERTIFICATE, SERVER_KEY } from "../src/drivers/kubernetes/testing/server-certificate.ts";
 import { type Collection, collectionsOf, endOfListText, eventsText, pageText } from "./cluster.ts";
 
 /*

@@ -6,22 +6,25 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import {
+  convertResources,
+  DATASTORE_KINDS,
+  type DatastoreKind,
+  felixParametersOf,
+  type ItemIssue,
+  processorOf,
+  processSafely,
+  toItem,
+} from "@bulrush/convert";
 import { formatKey, type Resource, validateResource, validateV1 } from "@bulrush/model";
 import fc from "fast-check";
-import { convertResources } from "./convert-resources.ts";
-import type { ItemIssue } from "./driver/item-issue.ts";
-import { DATASTORE_KINDS, type DatastoreKind } from "./driver/kind.ts";
-import { withWriteDefaults } from "./driver/write-defaults.ts";
-import { readItem } from "./etcd/read-item.ts";
-import { keyOf } from "./etcd/key-layout.ts";
-import { writeValue } from "./etcd/write-value.ts";
-import { readObject } from "./kubernetes/driver/read-object.ts";
-import { sourcesOf } from "./kubernetes/driver/source.ts";
+import { withWriteDefaults } from "./api/write-defaults.ts";
+import { readItem } from "./drivers/etcd/read-item.ts";
+import { keyOf } from "./drivers/etcd/key-layout.ts";
+import { writeValue } from "./drivers/etcd/write-value.ts";
+import { readObject } from "./drivers/kubernetes/driver/read-object.ts";
+import { sourcesOf } from "./drivers/kubernetes/driver/source.ts";
 import { parseManifest } from "./manifest/parse.ts";
-import { toItem } from "./manifest/to-item.ts";
-import { felixParametersOf } from "./process/config/parameters-of.ts";
-import { processSafely } from "./process/processor.ts";
-import { processorOf } from "./process/table.ts";
 
 /** The long form tries other things each time; the short one always the same. */
 const PARAMETERS = process.env["BULRUSH_LONG_TESTS"] === "1" ? { numRuns: 30_000 } : { numRuns: 400, seed: 1 };

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import { readApiConfig } from "./api-config.ts";
 import { datastoreConfigFromEnvironment } from "./config.ts";
-import { DatastoreError } from "./errors.ts";
+import { DatastoreError } from "./api/errors.ts";
 
 const FILE = "calicoctl.cfg";
 const directory = mkdtempSync(join(tmpdir(), "api-config-"));

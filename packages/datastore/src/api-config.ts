@@ -2,9 +2,12 @@ import { closeSync, constants, fstatSync, openSync, readFileSync } from "node:fs
 import { messageOf, nearestName } from "@bulrush/base";
 import { CALICO_V3, isObject, type JsonObject } from "@bulrush/model";
 import { LineCounter, parseDocument } from "yaml";
-import { DatastoreError } from "./errors.ts";
-import { checkedEtcdConfig, type EtcdDatastoreConfig, etcdConfigFromEnvironment } from "./etcd/etcd-config.ts";
-import { type KubernetesDatastoreConfig, kubernetesConfigFromEnvironment } from "./kubernetes/kubernetes-config.ts";
+import { DatastoreError } from "./api/errors.ts";
+import { checkedEtcdConfig, type EtcdDatastoreConfig, etcdConfigFromEnvironment } from "./drivers/etcd/etcd-config.ts";
+import {
+  type KubernetesDatastoreConfig,
+  kubernetesConfigFromEnvironment,
+} from "./drivers/kubernetes/kubernetes-config.ts";
 
 type Env = Readonly<Record<string, string | undefined>>;
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { datastoreConfigFromEnvironment } from "./config.ts";
-import { DatastoreError } from "./errors.ts";
+import { DatastoreError } from "./api/errors.ts";
 
 const ROWS: readonly (readonly [
   env: Readonly<Record<string, string>>,

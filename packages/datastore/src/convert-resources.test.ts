@@ -5,11 +5,10 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { systemClock } from "@bulrush/base";
+import { type Converted, convertResources, formatProblem } from "@bulrush/convert";
 import { formatValue, type Policy, type Resource, type Update } from "@bulrush/model";
-import { type Converted, convertResources } from "./convert-resources.ts";
 import { loadManifests } from "./manifest/load.ts";
 import { openDatastore } from "./open.ts";
-import { formatProblem } from "./problem.ts";
 import { felixSyncer } from "./syncer/syncer.ts";
 
 const FIXTURE = fileURLToPath(new URL("../testdata/all-kinds.yaml", import.meta.url));

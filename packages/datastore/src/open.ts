@@ -1,8 +1,12 @@
+import type { StatusStore } from "./api/status-store.ts";
+import type { DatastoreWriter } from "./api/writer.ts";
 import type { DatastoreConfig } from "./config.ts";
-import type { DatastoreContext } from "./driver/context.ts";
-import type { DatastoreDriver } from "./driver/driver.ts";
-import { FileDriver } from "./file/file-driver.ts";
-import { KubernetesDriver } from "./kubernetes/driver/kubernetes-driver.ts";
+import type { DatastoreContext } from "./api/context.ts";
+import type { DatastoreDriver } from "./api/driver.ts";
+import { FileDriver } from "./drivers/file/file-driver.ts";
+import { FileWriter } from "./drivers/file/file-writer.ts";
+import { KubernetesDriver } from "./drivers/kubernetes/driver/kubernetes-driver.ts";
+import { KubernetesWriter } from "./drivers/kubernetes/writer/kubernetes-writer.ts";
 
 /**
  * Opens the datastore of `config`. It belongs to the caller, who closes it after the syncers on it have stopped.
@@ -17,6 +21,41 @@ export async function openDatastore(config: DatastoreConfig, context: DatastoreC
   }
   if (config.type === "kubernetes") return KubernetesDriver.open(config, context);
   // Only who uses it pays for the library.
-  const { EtcdDriver } = await import("./etcd/etcd-driver.ts");
+  const { EtcdDriver } = await import("./drivers/etcd/etcd-driver.ts");
   return new EtcdDriver(config, context);
+}
+
+/**
+ * Opens the datastore of `config` for reading and writing single resources. It belongs to the caller, who closes it.
+ * Nothing is listed or watched for it.
+ *
+ * @throws DatastoreError DATASTORE_BAD_CONFIG for settings that make no sense together.
+ */
+export async function openDatastoreWriter(
+  config: DatastoreConfig,
+  context: DatastoreContext,
+): Promise<DatastoreWriter> {
+  if (config.type === "file") return new FileWriter(config, context);
+  if (config.type === "etcdv3") {
+    // Only who uses it pays for the library.
+    const { EtcdWriter } = await import("./drivers/etcd/etcd-writer.ts");
+    return new EtcdWriter(config, context);
+  }
+  return KubernetesWriter.open(config, context);
+}
+
+/**
+ * Opens the statuses of a datastore; undefined for one that has no place for them (Kubernetes, a directory). It belongs to
+ * the caller, who closes it.
+ *
+ * @throws DatastoreError DATASTORE_BAD_CONFIG.
+ */
+export async function openStatusStore(
+  config: DatastoreConfig,
+  context: DatastoreContext,
+): Promise<StatusStore | undefined> {
+  if (config.type !== "etcdv3") return undefined;
+  // Only who uses it pays for the library.
+  const { EtcdStatusStore } = await import("./drivers/etcd/status-store.ts");
+  return new EtcdStatusStore(config, context);
 }

@@ -4,7 +4,8 @@ export {
   type ComplianceServer,
   type ComplianceSetup,
   driverCompliance,
-} from "./kubernetes/testing/driver-compliance.ts";
-export { type WriterServer, writerCompliance } from "./kubernetes/testing/writer-compliance.ts";
-export { FakeApiServer, type Fault, type SeenRequest, status } from "./kubernetes/testing/fake-api-server.ts";
-export type { StoredObject } from "./kubernetes/testing/fake-objects.ts";
+} from "./drivers/kubernetes/testing/driver-compliance.ts";
+export { type WriterServer, writerCompliance } from "./drivers/kubernetes/testing/writer-compliance.ts";
+export { FakeApiServer, type Fault, type SeenRequest, status } from "./drivers/kubernetes/testing/fake-api-server.ts";
+export type { StoredObject } from "./drivers/kubernetes/testing/fake-objects.ts";
+export { MemoryWriter } from "./testing/memory-writer.ts";

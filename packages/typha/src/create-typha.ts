@@ -1,6 +1,7 @@
 import type { AddressInfo } from "node:net";
 import { type Clock, messageOf, must, sleep } from "@bulrush/base";
-import { type DatastoreDriver, type DatastoreWriter, formatProblem, type Problem } from "@bulrush/datastore";
+import type { DatastoreDriver, DatastoreWriter } from "@bulrush/datastore";
+import { formatProblem, type Problem } from "@bulrush/convert";
 import { type SyncerType, SYNCER_TYPES } from "@bulrush/proto";
 import type { HealthAggregator, Logger, Metrics } from "@bulrush/service";
 import type { AdminApi } from "./admin/admin-api.ts";

@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import { must } from "@bulrush/base";
-import { convertResources } from "@bulrush/datastore";
+import { convertResources } from "@bulrush/convert";
 import { formatAddress, parseAddress } from "@bulrush/ip";
 import type { Resource, Update } from "@bulrush/model";
 import { openRouteConnection } from "@bulrush/netlink";

@@ -1,5 +1,5 @@
 import { must } from "@bulrush/base";
-import { convertResources } from "@bulrush/datastore";
+import { convertResources } from "@bulrush/convert";
 import type { Resource } from "@bulrush/model";
 import { asWritten, putObject } from "../lab/kubernetes-store.ts";
 import { planLab } from "../lab/plan.ts";

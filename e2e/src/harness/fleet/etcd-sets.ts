@@ -6,8 +6,8 @@ import {
   ensureInitialized,
   openDatastore,
   openDatastoreWriter,
-  resourceIdOf,
 } from "@bulrush/datastore";
+import { resourceIdOf } from "@bulrush/convert";
 import { TcpProxy } from "../../tests/etcd-driver/tcp-proxy.ts";
 import { EtcdServer } from "../kube/etcd-server.ts";
 import type { FleetStore, StoreLink } from "./fleet-store.ts";

@@ -5,11 +5,11 @@ import {
   type Item,
   type ListPage,
   type ListRequest,
-  type Problem,
   type WatchEvent,
   type WatchRequest,
   type WatchStream,
 } from "@bulrush/datastore";
+import type { Problem } from "@bulrush/convert";
 import type { FleetStore, StoreLink } from "./fleet-store.ts";
 
 /** A watch on the store. What is cut off hears nothing, as behind a network that drops everything. */

@@ -3,14 +3,11 @@ import { systemClock } from "@bulrush/base";
 import {
   applyResource,
   CLUSTER_INFORMATION_ID,
-  convertResources,
   type DatastoreWriter,
   ensureInitialized,
   openDatastoreWriter,
-  type ResourceId,
-  resourceIdOf,
-  toItem,
 } from "@bulrush/datastore";
+import { convertResources, type ResourceId, resourceIdOf, toItem } from "@bulrush/convert";
 import { CALICO_V3, type Resource } from "@bulrush/model";
 import { EtcdServer } from "../kube/etcd-server.ts";
 import { withBuiltIn } from "./built-in.ts";

@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { convertResources } from "@bulrush/datastore";
+import { convertResources } from "@bulrush/convert";
 import { CALICO_V3, isObject, type Resource } from "@bulrush/model";
 import { KubeRefusal, type KubeAdmin, type KubeObject } from "../kube/kube-admin.ts";
 import { KubeServer, type KubeOptions } from "../kube/kube-server.ts";

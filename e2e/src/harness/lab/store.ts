@@ -1,4 +1,4 @@
-import { convertResources } from "@bulrush/datastore";
+import { convertResources } from "@bulrush/convert";
 import type { Resource, Update } from "@bulrush/model";
 
 /** What a store was made to hold. */

@@ -1,4 +1,4 @@
-import { convertResources } from "@bulrush/datastore";
+import { convertResources } from "@bulrush/convert";
 import { CALICO_V3, formatKey, type Key, type Resource, type SyncerType, type Value } from "@bulrush/model";
 import { hashValue } from "@bulrush/proto";
 import type { KubeAdmin, KubeObject } from "../../harness/kube/kube-admin.ts";

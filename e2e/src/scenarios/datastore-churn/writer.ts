@@ -1,5 +1,5 @@
 import type { Clock } from "@bulrush/base";
-import { convertResources } from "@bulrush/datastore";
+import { convertResources } from "@bulrush/convert";
 import { formatKey, type Resource } from "@bulrush/model";
 import { type KubeAdmin, type KubeObject, KubeRefusal } from "../../harness/kube/kube-admin.ts";
 import type { Choices } from "../../harness/random/choices.ts";

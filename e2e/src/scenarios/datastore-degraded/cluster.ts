@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { convertResources } from "@bulrush/datastore";
+import { convertResources } from "@bulrush/convert";
 import { applyDefaults, CALICO_CRD_V1, CALICO_V3, type Resource } from "@bulrush/model";
 import { hashValue } from "@bulrush/proto";
 import type { KubeObject } from "../../harness/kube/kube-admin.ts";

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { seededRandom, sleep, systemClock } from "@bulrush/base";
-import { convertResources, type DatastoreDriver, openDatastore } from "@bulrush/datastore";
+import { type DatastoreDriver, openDatastore } from "@bulrush/datastore";
+import { convertResources } from "@bulrush/convert";
 import { applyDefaults, CALICO_V3, plainValue, type Resource } from "@bulrush/model";
 import { contentsOf } from "../../harness/lab/contents.ts";
 import { LabNetwork } from "../../harness/lab/network.ts";

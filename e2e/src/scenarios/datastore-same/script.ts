@@ -1,5 +1,5 @@
 import { compareStrings } from "@bulrush/base";
-import { resourceIdOf } from "@bulrush/datastore";
+import { resourceIdOf } from "@bulrush/convert";
 import type { Resource } from "@bulrush/model";
 import type { Choices } from "../../harness/random/choices.ts";
 import { NAMESPACES } from "../../harness/random/vocabulary.ts";

@@ -12,8 +12,8 @@ import {
   ensureInitialized,
   openDatastore,
   openDatastoreWriter,
-  resourceIdOf,
 } from "@bulrush/datastore";
+import { resourceIdOf } from "@bulrush/convert";
 import { CALICO_CRD_V1, CALICO_V3, type Resource } from "@bulrush/model";
 import { EtcdServer } from "../../harness/kube/etcd-server.ts";
 import type { KubeAdmin } from "../../harness/kube/kube-admin.ts";

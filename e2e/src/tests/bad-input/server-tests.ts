@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { convertResources, loadManifests } from "@bulrush/datastore";
+import { loadManifests } from "@bulrush/datastore";
+import { convertResources } from "@bulrush/convert";
 import type { KV } from "@bulrush/proto";
 import { CertificateAuthority, type Identity } from "../../harness/lab/certificates.ts";
 import { SERVER_NAME, SYNC_PORT } from "../../harness/lab/cluster.ts";

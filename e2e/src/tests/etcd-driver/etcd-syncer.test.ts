@@ -3,14 +3,13 @@ import { after, before, describe, test } from "node:test";
 import { isDeepStrictEqual } from "node:util";
 import { seededRandom, systemClock } from "@bulrush/base";
 import {
-  convertResources,
   createSyncer,
   type DatastoreDriver,
   type DatastoreWriter,
   ensureInitialized,
-  resourceIdOf,
   type Syncer,
 } from "@bulrush/datastore";
+import { convertResources, resourceIdOf } from "@bulrush/convert";
 import { formatKey, type Resource, type SyncStatus, type SyncerType, type Update } from "@bulrush/model";
 import { skipWithoutKube } from "../../harness/kube/binaries.ts";
 import { EtcdServer } from "../../harness/kube/etcd-server.ts";

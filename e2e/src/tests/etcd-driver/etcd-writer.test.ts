@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { applyResource, type DatastoreWriter, resourceIdOf, type StoredResource } from "@bulrush/datastore";
+import { applyResource, type DatastoreWriter, type StoredResource } from "@bulrush/datastore";
+import { resourceIdOf } from "@bulrush/convert";
 import type { Resource } from "@bulrush/model";
 import { skipWithoutKube } from "../../harness/kube/binaries.ts";
 import { EtcdServer } from "../../harness/kube/etcd-server.ts";

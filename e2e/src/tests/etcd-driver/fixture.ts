@@ -3,7 +3,6 @@ import { systemClock } from "@bulrush/base";
 import {
   type DatastoreDriver,
   datastoreCodeOf,
-  type DatastoreKind,
   type DatastoreWriter,
   type EtcdDatastoreConfig,
   type Item,
@@ -12,6 +11,7 @@ import {
   type WatchEvent,
   type WatchStream,
 } from "@bulrush/datastore";
+import type { DatastoreKind } from "@bulrush/convert";
 import type { Resource } from "@bulrush/model";
 
 const LIMIT_MS = 120_000;

@@ -1,7 +1,7 @@
 /** The cases of ClusterNetworkPolicy by explanation; `npm run e2e -- cluster` tries them with packets. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { convertResources } from "@bulrush/datastore";
+import { convertResources } from "@bulrush/convert";
 import { withBuiltIn } from "../../harness/lab/built-in.ts";
 import { Judge } from "../../harness/lab/verdicts.ts";
 import { OracleWorld } from "../../harness/oracles/network-policy-fixture.ts";

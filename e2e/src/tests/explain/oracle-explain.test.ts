@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { convertResources } from "@bulrush/datastore";
+import { convertResources } from "@bulrush/convert";
 import { Judge } from "../../harness/lab/verdicts.ts";
 import { cellsOf, loadOracleCases, type OracleCell } from "../../harness/oracles/network-policy-cases.ts";
 import { OracleWorld } from "../../harness/oracles/network-policy-fixture.ts";

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { convertResources, loadManifests } from "@bulrush/datastore";
+import { loadManifests } from "@bulrush/datastore";
+import { convertResources } from "@bulrush/convert";
 import type { Update } from "@bulrush/model";
 import { Judge } from "../../harness/lab/verdicts.ts";
 import {

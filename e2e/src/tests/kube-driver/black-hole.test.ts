@@ -11,9 +11,9 @@ import {
   type DatastoreLogger,
   openDatastore,
   openDatastoreWriter,
-  resourceIdOf,
   type Syncer,
 } from "@bulrush/datastore";
+import { resourceIdOf } from "@bulrush/convert";
 import { CALICO_CRD_V1, CALICO_V3, type Resource, type SyncStatus, type Update } from "@bulrush/model";
 import { CutProxy } from "../bad-input/cut-proxy.ts";
 import { skipWithoutKube } from "../../harness/kube/binaries.ts";

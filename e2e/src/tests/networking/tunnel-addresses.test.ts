@@ -3,13 +3,8 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { describe, test } from "node:test";
 import { systemClock } from "@bulrush/base";
-import {
-  type DatastoreConfig,
-  type DatastoreWriter,
-  openDatastoreWriter,
-  reconcileTunnelAddresses,
-  type TunnelAddressResult,
-} from "@bulrush/datastore";
+import { type DatastoreConfig, type DatastoreWriter, openDatastoreWriter } from "@bulrush/datastore";
+import { reconcileTunnelAddresses, type TunnelAddressResult } from "@bulrush/ipam";
 import { CALICO_V3, type Resource, validateResource } from "@bulrush/model";
 import { skipWithoutKube } from "../../harness/kube/binaries.ts";
 import { EtcdServer } from "../../harness/kube/etcd-server.ts";

@@ -2,14 +2,8 @@ import { existsSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { type Clock, hasCode, messageOf, systemClock } from "@bulrush/base";
 import { type CleanupReporter, cleanKernel, parseDataplaneConfig, statusDirectory } from "@bulrush/dataplane";
-import {
-  datastoreCodeOf,
-  type DatastoreErrorCode,
-  openStatusStore,
-  publishWireguardKey,
-  reconcileTunnelAddresses,
-  withdrawNodeNetwork,
-} from "@bulrush/datastore";
+import { datastoreCodeOf, type DatastoreErrorCode, openStatusStore, withdrawNodeNetwork } from "@bulrush/datastore";
+import { publishWireguardKey, reconcileTunnelAddresses } from "@bulrush/ipam";
 import { silentLogger } from "@bulrush/service";
 import type { LoadedConfig } from "@bulrush/config";
 import { dataplaneTexts, type FelixConfig } from "../config/felix-config.ts";

@@ -1,5 +1,5 @@
 import { type CalcGraphConfig, probeConfig, withEncapsulation } from "@bulrush/calc";
-import { felixParametersOf } from "@bulrush/datastore";
+import { felixParametersOf } from "@bulrush/convert";
 import type { Update } from "@bulrush/model";
 import type { ConfigUpdate, Encapsulation } from "@bulrush/proto";
 import type { ConfigLayer, LoadedConfig } from "@bulrush/config";

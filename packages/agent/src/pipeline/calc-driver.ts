@@ -9,7 +9,7 @@ import {
 } from "@bulrush/calc";
 import type { CancelTimer, Clock } from "@bulrush/base";
 import type { DataplaneHandle } from "@bulrush/dataplane";
-import { felixParametersOf } from "@bulrush/datastore";
+import { felixParametersOf } from "@bulrush/convert";
 import type { SyncerCallbacks, SyncStatus, Update } from "@bulrush/model";
 import type { ConfigUpdate, Encapsulation, ToDataplane } from "@bulrush/proto";
 import type { SourceCallbacks } from "../source/source.ts";

@@ -1,5 +1,5 @@
 import type { Clock } from "@bulrush/base";
-import { publishWireguardKey, reconcileTunnelAddresses, takeOverAddress } from "@bulrush/datastore";
+import { publishWireguardKey, reconcileTunnelAddresses, takeOverAddress } from "@bulrush/ipam";
 import type { Logger, Metrics } from "@bulrush/service";
 import type { FelixConfig } from "../config/felix-config.ts";
 import { datastoreOf, withDatastoreWriter } from "../source/datastore-writer.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ManualClock } from "@bulrush/base";
-import type { TunnelAddressResult } from "@bulrush/datastore";
+import type { TunnelAddressResult } from "@bulrush/ipam";
 import { formatKey, type Update } from "@bulrush/model";
 import { createMetrics, memoryLogger, type MemoryLogger } from "@bulrush/service";
 import { TunnelAddresses } from "./tunnel-addresses.ts";

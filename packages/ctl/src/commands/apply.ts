@@ -1,4 +1,5 @@
-import { applyResource, type DatastoreWriter, resourceIdOf, saysTheSame } from "@bulrush/datastore";
+import { applyResource, type DatastoreWriter, saysTheSame } from "@bulrush/datastore";
+import { resourceIdOf } from "@bulrush/convert";
 import type { Resource } from "@bulrush/model";
 import type { Arguments } from "../cli/arguments.ts";
 import type { Command } from "../cli/command.ts";

@@ -1,4 +1,5 @@
-import { datastoreCodeOf, type DatastoreWriter, type ResourceId, resourceIdOf } from "@bulrush/datastore";
+import { datastoreCodeOf, type DatastoreWriter } from "@bulrush/datastore";
+import { type ResourceId, resourceIdOf } from "@bulrush/convert";
 import { BUILT_IN_TIERS, CALICO_V3, isObject } from "@bulrush/model";
 import type { Arguments } from "../cli/arguments.ts";
 import type { Command } from "../cli/command.ts";

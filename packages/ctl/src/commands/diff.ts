@@ -1,4 +1,5 @@
-import { loadManifests, type ManifestResource } from "@bulrush/datastore";
+import { loadManifests } from "@bulrush/datastore";
+import type { ManifestResource } from "@bulrush/convert";
 import type { Arguments } from "../cli/arguments.ts";
 import type { Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";

@@ -1,4 +1,5 @@
-import { type DatastoreWriter, type ResourceId, resourceIdOf } from "@bulrush/datastore";
+import type { DatastoreWriter } from "@bulrush/datastore";
+import { type ResourceId, resourceIdOf } from "@bulrush/convert";
 import { type KindFacts, KINDS, type Resource } from "@bulrush/model";
 import type { Arguments } from "../cli/arguments.ts";
 import type { Command } from "../cli/command.ts";

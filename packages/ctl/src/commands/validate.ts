@@ -1,4 +1,4 @@
-import type { Problem } from "@bulrush/datastore";
+import type { Problem } from "@bulrush/convert";
 import type { Arguments } from "../cli/arguments.ts";
 import type { Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";

@@ -1,4 +1,4 @@
-import { type ManifestResource, resourceIdOf } from "@bulrush/datastore";
+import { type ManifestResource, resourceIdOf } from "@bulrush/convert";
 import { CALICO_V3, isObject, type JsonObject, type Resource } from "@bulrush/model";
 import type { WorldChange } from "./world-change.ts";
 

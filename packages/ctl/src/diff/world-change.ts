@@ -1,4 +1,4 @@
-import { convertResources, type ManifestResource } from "@bulrush/datastore";
+import { convertResources, type ManifestResource } from "@bulrush/convert";
 import { sameValue, type Update } from "@bulrush/model";
 
 /** What is done to a datastore. */

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { convertResources } from "@bulrush/datastore";
+import { convertResources } from "@bulrush/convert";
 import { applyDefaults, CALICO_V3, type Resource } from "@bulrush/model";
 import { deletedByStaged } from "./deleted-by-staged.ts";
 import { explainerFor } from "./explain-input.ts";

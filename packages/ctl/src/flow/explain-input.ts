@@ -9,7 +9,7 @@ import {
   knownEnds,
   targetsOf,
 } from "@bulrush/calc";
-import { felixParametersOf } from "@bulrush/datastore";
+import { felixParametersOf } from "@bulrush/convert";
 import type { PodResource, Update } from "@bulrush/model";
 import type { World } from "../input/world.ts";
 import { deletedByStaged } from "./deleted-by-staged.ts";

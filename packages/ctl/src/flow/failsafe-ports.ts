@@ -1,5 +1,5 @@
 import { type FailsafePorts, probeConfig } from "@bulrush/calc";
-import { felixParametersOf } from "@bulrush/datastore";
+import { felixParametersOf } from "@bulrush/convert";
 import type { Update } from "@bulrush/model";
 
 /** The failsafe ports that agents have by the settings of all hosts. */

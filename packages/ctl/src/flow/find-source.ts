@@ -1,6 +1,7 @@
 import type { FlowVerdict, HostVerdict, SideVerdict } from "@bulrush/calc";
 import type { ProtectionProblem } from "@bulrush/dataplane";
-import { DatastoreError, type ResourceId } from "@bulrush/datastore";
+import { DatastoreError } from "@bulrush/datastore";
+import type { ResourceId } from "@bulrush/convert";
 import type { CommandIo } from "../cli/io.ts";
 import { policyIdOf } from "../input/policy-kinds.ts";
 import type { World } from "../input/world.ts";

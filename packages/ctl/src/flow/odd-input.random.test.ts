@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { seededRandom } from "@bulrush/base";
 import type { CalcMessage } from "@bulrush/calc";
 import { renderRuleset } from "@bulrush/dataplane";
-import { convertResources } from "@bulrush/datastore";
+import { convertResources } from "@bulrush/convert";
 import { FakeNft, planTable, Transaction } from "@bulrush/nftables";
 import { graphInSync } from "../input/graph.ts";
 import { oddHost } from "../testing/odd-host.ts";

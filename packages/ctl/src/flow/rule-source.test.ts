@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { convertResources } from "@bulrush/datastore";
+import { convertResources } from "@bulrush/convert";
 import { CALICO_V3, type JsonObject, type Policy, type Resource } from "@bulrush/model";
 import { sourcedRules } from "./rule-source.ts";
 

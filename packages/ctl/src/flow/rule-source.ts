@@ -1,4 +1,4 @@
-import { convertResources, type SourcePosition } from "@bulrush/datastore";
+import { convertResources, type SourcePosition } from "@bulrush/convert";
 import { formatKey, isObject, type JsonObject, type Policy, type Resource } from "@bulrush/model";
 import { isCalicoKind, policyKeyOf } from "../input/policy-kinds.ts";
 import { ruleProbe } from "../input/rule-probe.ts";

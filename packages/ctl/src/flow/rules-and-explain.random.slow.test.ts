@@ -5,7 +5,7 @@ import { inspect } from "node:util";
 import { seededRandom } from "@bulrush/base";
 import { type CalcMessage, Explainer, type FlowEnd } from "@bulrush/calc";
 import { type JudgedPacket, PacketJudge, renderRuleset } from "@bulrush/dataplane";
-import { convertResources } from "@bulrush/datastore";
+import { convertResources } from "@bulrush/convert";
 import { PROTOCOL_NUMBERS } from "@bulrush/model";
 import { graphInSync } from "../input/graph.ts";
 import { ADDRESSES, type End, type Guard, guardedHost, GUARDS } from "../testing/guarded-host.ts";

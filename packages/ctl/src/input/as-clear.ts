@@ -1,4 +1,4 @@
-import { withCanonicalWords } from "@bulrush/datastore";
+import { withCanonicalWords } from "@bulrush/convert";
 import { CALICO_V3, type Resource } from "@bulrush/model";
 import { isCalicoKind, policyKeyOf } from "./policy-kinds.ts";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { convertResources } from "@bulrush/datastore";
+import { convertResources } from "@bulrush/convert";
 import type { Resource } from "@bulrush/model";
 import { graphConfigFor } from "./graph-config.ts";
 

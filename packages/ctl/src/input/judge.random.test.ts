@@ -3,7 +3,8 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { convertResources, loadManifests } from "@bulrush/datastore";
+import { loadManifests } from "@bulrush/datastore";
+import { convertResources } from "@bulrush/convert";
 import fc from "fast-check";
 import { judgeManifests } from "./judge.ts";
 

@@ -1,4 +1,4 @@
-import type { ManifestResource, Problem } from "@bulrush/datastore";
+import type { ManifestResource, Problem } from "@bulrush/convert";
 import { formatPath, validateResource } from "@bulrush/model";
 import { lint } from "../lint/lint.ts";
 import type { Warning, WarningCode } from "../lint/warning.ts";

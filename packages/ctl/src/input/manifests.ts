@@ -1,10 +1,5 @@
-import {
-  convertResources,
-  formatProblem,
-  loadManifests,
-  type ManifestResource,
-  type Problem,
-} from "@bulrush/datastore";
+import { loadManifests } from "@bulrush/datastore";
+import { convertResources, formatProblem, type ManifestResource, type Problem } from "@bulrush/convert";
 import type { Update } from "@bulrush/model";
 import type { OptionSpec } from "../cli/option.ts";
 import type { CommandIo } from "../cli/io.ts";

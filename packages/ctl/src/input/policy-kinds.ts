@@ -1,4 +1,4 @@
-import type { ResourceId } from "@bulrush/datastore";
+import type { ResourceId } from "@bulrush/convert";
 import { CALICO_V3, type PolicyKey, type PolicyKind, type Resource } from "@bulrush/model";
 
 /** What the author of each kind of policy writes. */

@@ -1,5 +1,5 @@
 import { CalcGraph, type CalcMessage } from "@bulrush/calc";
-import { felixParametersOf } from "@bulrush/datastore";
+import { felixParametersOf } from "@bulrush/convert";
 import type { SyncerCallbacks, SyncStatus, Update } from "@bulrush/model";
 import { graphConfigFor } from "./graph-config.ts";
 

@@ -1,11 +1,6 @@
 import { systemClock } from "@bulrush/base";
-import {
-  datastoreConfigFromEnvironment,
-  felixSyncer,
-  type ManifestResource,
-  openDatastore,
-  type Problem,
-} from "@bulrush/datastore";
+import { datastoreConfigFromEnvironment, felixSyncer, openDatastore } from "@bulrush/datastore";
+import type { ManifestResource, Problem } from "@bulrush/convert";
 import type { Update } from "@bulrush/model";
 import type { Arguments } from "../cli/arguments.ts";
 import type { CommandIo } from "../cli/io.ts";

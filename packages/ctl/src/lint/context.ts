@@ -1,4 +1,4 @@
-import type { ManifestResource } from "@bulrush/datastore";
+import type { ManifestResource } from "@bulrush/convert";
 import type { PolicyView } from "./policy-view.ts";
 import type { Population } from "./population.ts";
 

@@ -1,4 +1,4 @@
-import type { ManifestResource } from "@bulrush/datastore";
+import type { ManifestResource } from "@bulrush/convert";
 import type { Update } from "@bulrush/model";
 import { hostWarnings } from "./checks/hosts.ts";
 import { namespaceWarnings } from "./checks/namespaces.ts";

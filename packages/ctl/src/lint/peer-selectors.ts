@@ -1,4 +1,4 @@
-import { convertResources } from "@bulrush/datastore";
+import { convertResources } from "@bulrush/convert";
 import { isObject, type JsonObject, type Policy, type Resource } from "@bulrush/model";
 import { ruleProbe } from "../input/rule-probe.ts";
 import type { Direction, PolicyView } from "./policy-view.ts";

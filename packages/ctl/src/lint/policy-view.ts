@@ -1,4 +1,4 @@
-import type { ManifestResource } from "@bulrush/datastore";
+import type { ManifestResource } from "@bulrush/convert";
 import {
   formatKey,
   isObject,

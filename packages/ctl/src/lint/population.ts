@@ -1,4 +1,4 @@
-import { convertResources, type ManifestResource } from "@bulrush/datastore";
+import { convertResources, type ManifestResource } from "@bulrush/convert";
 import type { HostEndpoint, NetworkSet, ProfileLabels, Resource, Tier, Update, WorkloadEndpoint } from "@bulrush/model";
 import { MemberIndex } from "./member-index.ts";
 

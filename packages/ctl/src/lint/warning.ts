@@ -1,4 +1,4 @@
-import type { ManifestResource } from "@bulrush/datastore";
+import type { ManifestResource } from "@bulrush/convert";
 
 /** Every warning about what is legal and surely not meant. A code keeps its meaning; the README has the same list. */
 export const WARNING_CODES = [

@@ -1,4 +1,5 @@
-import { type DatastoreWriter, type ResourceId, resourceIdOf, type StoredListRequest } from "@bulrush/datastore";
+import type { DatastoreWriter, StoredListRequest } from "@bulrush/datastore";
+import { type ResourceId, resourceIdOf } from "@bulrush/convert";
 import {
   CALICO_V3,
   isObject,

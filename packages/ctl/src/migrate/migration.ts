@@ -1,5 +1,6 @@
 import { messageOf } from "@bulrush/base";
-import { applyResource, datastoreCodeOf, type DatastoreWriter, resourceIdOf, saysTheSame } from "@bulrush/datastore";
+import { applyResource, datastoreCodeOf, type DatastoreWriter, saysTheSame } from "@bulrush/datastore";
+import { resourceIdOf } from "@bulrush/convert";
 import { BUILT_IN_TIERS, CALICO_V3, type Resource, validateResource } from "@bulrush/model";
 import { inputError } from "../errors.ts";
 import { inParallel } from "../store/in-parallel.ts";

@@ -1,5 +1,5 @@
 import { nearestName } from "@bulrush/base";
-import type { ResourceType } from "@bulrush/datastore";
+import type { ResourceType } from "@bulrush/convert";
 import { CALICO_V3, type KindFacts, KINDS } from "@bulrush/model";
 import { usageError } from "../errors.ts";
 

@@ -1,4 +1,5 @@
-import { type DatastoreWriter, resourceIdOf, type StoredResource } from "@bulrush/datastore";
+import type { DatastoreWriter, StoredResource } from "@bulrush/datastore";
+import { resourceIdOf } from "@bulrush/convert";
 import { KINDS, type PolicyKind } from "@bulrush/model";
 import { policyKeyOf } from "../input/policy-kinds.ts";
 import { isMissingKind } from "./missing-kind.ts";

@@ -1,4 +1,4 @@
-import type { ResourceId } from "@bulrush/datastore";
+import type { ResourceId } from "@bulrush/convert";
 import { messageOf } from "@bulrush/base";
 import { datastoreCodeOf } from "@bulrush/datastore";
 import type { CommandIo } from "../cli/io.ts";

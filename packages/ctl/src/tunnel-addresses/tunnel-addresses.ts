@@ -1,5 +1,6 @@
 import { systemClock } from "@bulrush/base";
-import { datastoreConfigFromEnvironment, reconcileTunnelAddresses, type TunnelAddressResult } from "@bulrush/datastore";
+import { datastoreConfigFromEnvironment } from "@bulrush/datastore";
+import { reconcileTunnelAddresses, type TunnelAddressResult } from "@bulrush/ipam";
 import type { Arguments } from "../cli/arguments.ts";
 import type { Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";

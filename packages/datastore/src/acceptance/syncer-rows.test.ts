@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { ManualClock } from "@bulrush/base";
-import { DatastoreError, type DatastoreErrorCode } from "../errors.ts";
+import { DatastoreError, type DatastoreErrorCode } from "../api/errors.ts";
 import { ScriptedDriver, scriptedItem } from "../syncer/scripted-driver.ts";
 import { createSyncer } from "../syncer/syncer.ts";
 

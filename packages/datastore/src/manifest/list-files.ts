@@ -1,8 +1,8 @@
 import { type BigIntStats, promises as fs } from "node:fs";
 import { join } from "node:path";
 import { hasCode, messageOf } from "@bulrush/base";
-import { DatastoreError } from "../errors.ts";
-import type { Problem } from "../problem.ts";
+import type { Problem } from "@bulrush/convert";
+import { DatastoreError } from "../api/errors.ts";
 import { compareBytes } from "./compare-bytes.ts";
 import { FILE_CALLS, inParallel } from "./in-parallel.ts";
 

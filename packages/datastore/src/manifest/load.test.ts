@@ -3,8 +3,8 @@ import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { after, test } from "node:test";
-import { DatastoreError } from "../errors.ts";
-import { formatProblem } from "../problem.ts";
+import { formatProblem } from "@bulrush/convert";
+import { DatastoreError } from "../api/errors.ts";
 import { type LoadedManifests, loadManifests, type LoadOptions } from "./load.ts";
 
 const root = mkdtempSync(join(tmpdir(), "bulrush-load-"));

@@ -1,9 +1,8 @@
 import { promises as fs } from "node:fs";
 import { basename } from "node:path";
-import type { Problem } from "../problem.ts";
+import { type ManifestResource, mergeManifests, type Problem } from "@bulrush/convert";
 import { FILE_CALLS, inParallel } from "./in-parallel.ts";
 import { asDatastoreError, listManifestFiles } from "./list-files.ts";
-import { mergeManifests } from "./merge.ts";
 import type { ParsedManifest } from "./parse.ts";
 import {
   DEFAULT_MAX_FILE_BYTES,
@@ -12,7 +11,6 @@ import {
   parseManifestBytes,
   readManifestFile,
 } from "./read-file.ts";
-import type { ManifestResource } from "./resource.ts";
 
 /** Resources and what could not be read: a bad file, or object, takes no other away. */
 export interface LoadedManifests {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { formatProblem, type Problem } from "../problem.ts";
+import { formatProblem, type Problem } from "@bulrush/convert";
 import { type ParsedManifest, parseManifest } from "./parse.ts";
 
 function summary({ resources, problems }: ParsedManifest): { resources: string[]; problems: string[] } {

@@ -1,9 +1,8 @@
 import { messageOf } from "@bulrush/base";
+import { boundedProblems, type ManifestResource, type Problem, type SourcePosition } from "@bulrush/convert";
 import { applyDefaults, isObject, type JsonObject, plainDataIssue, type Resource } from "@bulrush/model";
 import { isNode, LineCounter, parseAllDocuments } from "yaml";
-import { readCrd } from "../kubernetes/crd-codec.ts";
-import { boundedProblems, type Problem, type SourcePosition } from "../problem.ts";
-import type { ManifestResource } from "./resource.ts";
+import { readCrd } from "./crd-codec.ts";
 import { itemsOf } from "./list-items.ts";
 import { readPlainYaml } from "./plain-yaml.ts";
 import { checkStructure, type StructureIssue, withoutBadLabels } from "./structure.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Resource } from "@bulrush/model";
-import type { Item } from "../driver/driver.ts";
+import type { Item } from "../api/driver.ts";
 import { scriptedItem } from "./scripted-driver.ts";
 import { createSyncer } from "./syncer.ts";
 import { harness, errorEvent } from "./syncer-harness.ts";

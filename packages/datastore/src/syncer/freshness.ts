@@ -1,7 +1,7 @@
 import type { Clock } from "@bulrush/base";
-import type { DatastoreDriver } from "../driver/driver.ts";
-import type { DatastoreKind } from "../driver/kind.ts";
-import { datastoreCodeOf } from "../errors.ts";
+import type { DatastoreKind } from "@bulrush/convert";
+import type { DatastoreDriver } from "../api/driver.ts";
+import { datastoreCodeOf } from "../api/errors.ts";
 import { PROBE_AFTER_MS, PROBE_TIMEOUT_MS } from "./timing.ts";
 
 /**

@@ -1,7 +1,6 @@
 import type { Clock } from "@bulrush/base";
-import type { Item, ItemKey } from "../driver/driver.ts";
-import type { ItemIssue } from "../driver/item-issue.ts";
-import type { Problem } from "../problem.ts";
+import type { ItemIssue, ItemKey, Problem } from "@bulrush/convert";
+import type { Item } from "../api/driver.ts";
 
 /** What is told of one item at most. */
 const MAX_ISSUES_AN_ITEM = 20;

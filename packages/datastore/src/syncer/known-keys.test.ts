@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { ProcessedKV } from "@bulrush/convert";
 import type { Key, Value } from "@bulrush/model";
-import type { ProcessedKV } from "../process/processor.ts";
 import { KnownKeys } from "./known-keys.ts";
 
 const KEY: Key = { type: "GlobalConfig", name: "x" };

@@ -1,5 +1,5 @@
+import type { ProcessedKV } from "@bulrush/convert";
 import { formatKey, type Key, type Update } from "@bulrush/model";
-import type { ProcessedKV } from "../process/processor.ts";
 
 interface Entry {
   readonly key: Key;

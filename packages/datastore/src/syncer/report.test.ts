@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ManualClock } from "@bulrush/base";
 import { memoryLogger } from "@bulrush/service";
-import type { Item } from "../driver/driver.ts";
+import type { Item } from "../api/driver.ts";
 import { type ListStep, ScriptedDriver, scriptedItem } from "./scripted-driver.ts";
 import { createSyncer, type KindReport } from "./syncer.ts";
 

@@ -1,3 +1,4 @@
+import type { DatastoreKind, Problem } from "@bulrush/convert";
 import type { Resource } from "@bulrush/model";
 import type {
   DatastoreDriver,
@@ -7,10 +8,8 @@ import type {
   WatchEvent,
   WatchRequest,
   WatchStream,
-} from "../driver/driver.ts";
-import type { DatastoreKind } from "../driver/kind.ts";
-import { DatastoreError, type DatastoreErrorCode } from "../errors.ts";
-import type { Problem } from "../problem.ts";
+} from "../api/driver.ts";
+import { DatastoreError, type DatastoreErrorCode } from "../api/errors.ts";
 
 /** What one call of `list` does: pages of items, or an error after the pages. */
 export interface ListStep {

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { ManualClock } from "@bulrush/base";
 import type { SyncerType, Update } from "@bulrush/model";
-import type { Item, WatchEvent } from "../driver/driver.ts";
-import { DatastoreError, type DatastoreErrorCode } from "../errors.ts";
+import type { Item, WatchEvent } from "../api/driver.ts";
+import { DatastoreError, type DatastoreErrorCode } from "../api/errors.ts";
 import { type ListStep, ScriptedDriver, type ScriptedStream, scriptedItem } from "./scripted-driver.ts";
 import { createSyncer, type Syncer, type SyncerOptions } from "./syncer.ts";
 

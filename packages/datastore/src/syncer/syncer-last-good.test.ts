@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { compareStrings } from "@bulrush/base";
+import type { Problem } from "@bulrush/convert";
 import type { Resource } from "@bulrush/model";
 import { memoryLogger } from "@bulrush/service";
-import type { Item } from "../driver/driver.ts";
-import type { Problem } from "../problem.ts";
+import type { Item } from "../api/driver.ts";
 import { scriptedItem } from "./scripted-driver.ts";
 import { harness, errorEvent } from "./syncer-harness.ts";
 

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ManualClock } from "@bulrush/base";
 import fc from "fast-check";
+import type { Problem } from "@bulrush/convert";
 import type {
   DatastoreDriver,
   Item,
@@ -10,9 +11,8 @@ import type {
   WatchEvent,
   WatchRequest,
   WatchStream,
-} from "../driver/driver.ts";
-import { DatastoreError, type DatastoreErrorCode } from "../errors.ts";
-import type { Problem } from "../problem.ts";
+} from "../api/driver.ts";
+import { DatastoreError, type DatastoreErrorCode } from "../api/errors.ts";
 import { ScriptedStream, scriptedItem } from "./scripted-driver.ts";
 import { createSyncer } from "./syncer.ts";
 

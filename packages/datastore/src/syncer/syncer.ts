@@ -1,10 +1,9 @@
 import { assert, BoundedQueue, type Clock } from "@bulrush/base";
+import type { DatastoreKind, Problem } from "@bulrush/convert";
 import type { SyncerCallbacks, SyncerType, SyncStatus } from "@bulrush/model";
-import type { DatastoreDriver } from "../driver/driver.ts";
-import type { DatastoreKind } from "../driver/kind.ts";
-import type { DatastoreErrorCode } from "../errors.ts";
-import type { DatastoreLogger } from "../logger.ts";
-import type { Problem } from "../problem.ts";
+import type { DatastoreDriver } from "../api/driver.ts";
+import type { DatastoreErrorCode } from "../api/errors.ts";
+import type { DatastoreLogger } from "../api/logger.ts";
 import { Aggregator } from "./aggregator.ts";
 import type { UnusableItems } from "./item-problems.ts";
 import { type Result, RESULTS_QUEUE_CAPACITY } from "./result.ts";

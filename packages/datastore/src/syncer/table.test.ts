@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import type { SyncerType } from "@bulrush/model";
-import type { DatastoreDriver } from "../driver/driver.ts";
+import type { DatastoreDriver } from "../api/driver.ts";
 import { kindsOf } from "./table.ts";
 
 const FELIX = `ClusterInformation FelixConfiguration GlobalNetworkPolicy StagedGlobalNetworkPolicy NetworkPolicy

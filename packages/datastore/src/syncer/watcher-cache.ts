@@ -1,11 +1,18 @@
 import { type BoundedQueue, type Clock, messageOf, sleep } from "@bulrush/base";
+import {
+  type DatastoreKind,
+  formatProblem,
+  isOptionalKind,
+  type ItemKey,
+  type Problem,
+  type ProcessorInput,
+  processSafely,
+  type UpdateProcessor,
+} from "@bulrush/convert";
 import type { SyncStatus, Update } from "@bulrush/model";
-import type { DatastoreDriver, Item, ItemKey, WatchEvent, WatchStream } from "../driver/driver.ts";
-import { type DatastoreKind, isOptionalKind } from "../driver/kind.ts";
-import { datastoreCodeOf, type DatastoreErrorCode } from "../errors.ts";
-import type { DatastoreLogger } from "../logger.ts";
-import { formatProblem, type Problem } from "../problem.ts";
-import { processSafely, type ProcessorInput, type UpdateProcessor } from "../process/processor.ts";
+import type { DatastoreDriver, Item, WatchEvent, WatchStream } from "../api/driver.ts";
+import { datastoreCodeOf, type DatastoreErrorCode } from "../api/errors.ts";
+import type { DatastoreLogger } from "../api/logger.ts";
 import { Freshness } from "./freshness.ts";
 import { ItemProblems, type UnusableItems } from "./item-problems.ts";
 import { KnownKeys } from "./known-keys.ts";

@@ -1,7 +1,7 @@
+import { type ResourceId, resourceIdOf } from "@bulrush/convert";
 import type { Resource } from "@bulrush/model";
-import { resourceIdOf } from "../driver/apply.ts";
-import type { DatastoreWriter, ResourceId, StoredResource } from "../driver/writer.ts";
-import { DatastoreError, type DatastoreErrorCode } from "../errors.ts";
+import type { DatastoreWriter, StoredResource } from "../api/writer.ts";
+import { DatastoreError, type DatastoreErrorCode } from "../api/errors.ts";
 
 export interface MemoryWriterOptions {
   readonly type: DatastoreWriter["type"];

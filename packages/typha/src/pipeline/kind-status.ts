@@ -1,4 +1,5 @@
-import { formatProblem, type KindReport } from "@bulrush/datastore";
+import type { KindReport } from "@bulrush/datastore";
+import { formatProblem } from "@bulrush/convert";
 
 /** A reason is cut to this many characters: the words are read in a table. */
 const MAX_REASON = 240;

@@ -1,5 +1,6 @@
 import type { Clock } from "@bulrush/base";
-import { createSyncer, type DatastoreDriver, type KindReport, type Problem, type Syncer } from "@bulrush/datastore";
+import { createSyncer, type DatastoreDriver, type KindReport, type Syncer } from "@bulrush/datastore";
+import type { Problem } from "@bulrush/convert";
 import { createValidationFilter, type SyncerCallbacks, type SyncStatus } from "@bulrush/model";
 import type { SyncerType } from "@bulrush/proto";
 import type { Logger } from "@bulrush/service";

@@ -1,4 +1,4 @@
-import type { ManifestResource } from "@bulrush/datastore";
+import type { ManifestResource } from "@bulrush/convert";
 import { isObject } from "@bulrush/model";
 import { tryParseSelector } from "@bulrush/selector";
 import type { LintContext } from "../context.ts";

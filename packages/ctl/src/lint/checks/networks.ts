@@ -1,5 +1,5 @@
 import { type Cidr, containsCidr, formatCidr, isMasked, maskCidr, parseCidr } from "@bulrush/ip";
-import type { ManifestResource } from "@bulrush/datastore";
+import type { ManifestResource } from "@bulrush/convert";
 import { isObject, type JsonObject } from "@bulrush/model";
 import type { LintContext } from "../context.ts";
 import type { Warning } from "../warning.ts";

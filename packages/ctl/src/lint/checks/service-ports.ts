@@ -1,4 +1,4 @@
-import type { ManifestResource } from "@bulrush/datastore";
+import type { ManifestResource } from "@bulrush/convert";
 import { isObject, NAMESPACE_LABEL } from "@bulrush/model";
 import type { LintContext } from "../context.ts";
 import { MemberIndex } from "../member-index.ts";

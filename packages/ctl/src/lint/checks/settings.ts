@@ -1,5 +1,5 @@
 import { nearestName } from "@bulrush/base";
-import type { ManifestResource } from "@bulrush/datastore";
+import type { ManifestResource } from "@bulrush/convert";
 import { FELIX_CONFIGURATION_DEFAULTS, FELIX_FIELDS, felixWithoutEffect, isObject } from "@bulrush/model";
 import type { LintContext } from "../context.ts";
 import type { Warning } from "../warning.ts";

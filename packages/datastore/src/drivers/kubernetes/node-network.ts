@@ -1,0 +1,120 @@
+import type { Clock } from "@bulrush/base";
+import type { DatastoreConfig } from "../../config.ts";
+import { datastoreCodeOf, DatastoreError } from "../../api/errors.ts";
+import { openKubeClient } from "./client/open-client.ts";
+
+const CONDITION = "NetworkUnavailable";
+const REASON = "BulrushIsUp";
+/** Marks the address annotations as ours. Calico writes the same ones, and cleanup must not remove Calico's. */
+const OWNER_ANNOTATION = "projectcalico.org/BulrushNetworking";
+const TIMEOUT_MS = 15_000;
+
+/** What a node publishes so that other nodes can reach its pods. */
+export interface NodeNetwork {
+  /** At most one entry per family. `nodeAddress` includes the subnet's prefix length: "192.0.2.7/24". */
+  readonly addresses: readonly { family: 4 | 6; nodeAddress: string; tunnelAddress: string }[];
+  /** True sets `NetworkUnavailable=False`. False leaves the condition unchanged. */
+  readonly available: boolean;
+}
+
+interface NodeTarget {
+  readonly datastore: DatastoreConfig;
+  readonly node: string;
+  readonly clock: Clock;
+  /** Cancels the requests. */
+  readonly signal?: AbortSignal;
+}
+
+interface NodeState {
+  readonly annotations: Readonly<Record<string, string>>;
+  readonly condition: { readonly status?: string; readonly reason?: string } | undefined;
+}
+
+interface NodeChange {
+  /** Null removes an annotation. */
+  readonly annotations: Readonly<Record<string, string | null>>;
+  readonly condition: Readonly<Record<string, string>> | undefined;
+}
+
+/**
+ * Writes `network` to a Kubernetes Node. Needs `get` on nodes and `patch` on nodes/status.
+ *
+ * @returns Whether the Node had to be changed.
+ * @throws DatastoreError if a request fails or the datastore is not Kubernetes.
+ */
+export function publishNodeNetwork(target: NodeTarget, network: NodeNetwork): Promise<boolean> {
+  const now = new Date(target.clock.nowMs()).toISOString();
+  const available = {
+    status: "False",
+    reason: REASON,
+    message: "Bulrush provides the pod network on this node",
+    lastHeartbeatTime: now,
+    lastTransitionTime: now,
+  };
+  return patchNode(target, ({ condition }) => ({
+    annotations: annotationsOf(network.addresses),
+    condition: network.available && condition?.status !== "False" ? available : undefined,
+  }));
+}
+
+/** Removes what {@link publishNodeNetwork} wrote, with the same result and errors. A deleted Node is not an error. */
+export async function withdrawNodeNetwork(target: NodeTarget): Promise<boolean> {
+  try {
+    return await patchNode(target, ({ annotations, condition }) => ({
+      annotations: OWNER_ANNOTATION in annotations ? annotationsOf([]) : {},
+      condition: condition?.reason === REASON ? { $patch: "delete" } : undefined,
+    }));
+  } catch (error) {
+    if (datastoreCodeOf(error) === "DATASTORE_NOT_FOUND") return false;
+    throw error;
+  }
+}
+
+function annotationsOf(addresses: NodeNetwork["addresses"]): NodeChange["annotations"] {
+  const annotations: Record<string, string | null> = { [OWNER_ANNOTATION]: addresses.length > 0 ? "true" : null };
+  for (const family of [4, 6]) {
+    const entry = addresses.find((address) => address.family === family);
+    annotations[`projectcalico.org/IPv${family}Address`] = entry?.nodeAddress ?? null;
+    annotations[`projectcalico.org/IPv${family}VXLANTunnelAddr`] = entry?.tunnelAddress ?? null;
+  }
+  return annotations;
+}
+
+async function patchNode(target: NodeTarget, plan: (state: NodeState) => NodeChange): Promise<boolean> {
+  const { clock, datastore, node, signal = new AbortController().signal } = target;
+  if (datastore.type !== "kubernetes")
+    throw new DatastoreError(`Pod networking needs the Kubernetes datastore, not ${datastore.type}`, {
+      code: "DATASTORE_BAD_CONFIG",
+    });
+  const client = await openKubeClient(datastore, clock);
+  try {
+    const limits = { signal, answerTimeoutMs: TIMEOUT_MS };
+    const path = `/api/v1/nodes/${encodeURIComponent(node)}`;
+    const { metadata, status } = (await client.json({ op: `Get Node ${node}`, path, ...limits })) as {
+      metadata?: { annotations?: Record<string, string> };
+      status?: { conditions?: { type: string; status?: string; reason?: string }[] };
+    };
+    const current = metadata?.annotations ?? {};
+    const { annotations, condition } = plan({
+      annotations: current,
+      condition: status?.conditions?.find(({ type }) => type === CONDITION),
+    });
+    const changed = Object.entries(annotations).filter(([name, value]) => (current[name] ?? null) !== value);
+    if (changed.length === 0 && condition === undefined) return false;
+    await client.json({
+      op: `Patch the status of Node ${node}`,
+      method: "PATCH",
+      path: `${path}/status`,
+      // A strategic merge patch merges conditions by type, which preserves the kubelet's.
+      contentType: "application/strategic-merge-patch+json",
+      body: {
+        metadata: { annotations: Object.fromEntries(changed) },
+        ...(condition && { status: { conditions: [{ type: CONDITION, ...condition }] } }),
+      },
+      ...limits,
+    });
+    return true;
+  } finally {
+    client.close();
+  }
+}
