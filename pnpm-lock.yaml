@@ -90,6 +90,9 @@ importers:
       '@bulrush/ipam':
         specifier: workspace:*
         version: link:../packages/ipam
+      '@bulrush/kube':
+        specifier: workspace:*
+        version: link:../packages/kube
       '@bulrush/model':
         specifier: workspace:*
         version: link:../packages/model
@@ -282,6 +285,9 @@ importers:
       '@bulrush/ipam':
         specifier: workspace:*
         version: link:../ipam
+      '@bulrush/kube':
+        specifier: workspace:*
+        version: link:../kube
       '@bulrush/model':
         specifier: workspace:*
         version: link:../model
@@ -342,6 +348,9 @@ importers:
       '@bulrush/ip':
         specifier: workspace:*
         version: link:../ip
+      '@bulrush/kube':
+        specifier: workspace:*
+        version: link:../kube
       '@bulrush/model':
         specifier: workspace:*
         version: link:../model
@@ -357,6 +366,9 @@ importers:
       '@kubernetes/client-node':
         specifier: 2.0.1
         version: 2.0.1(bare-buffer@3.7.3)
+      protobufjs:
+        specifier: 8.8.1
+        version: 8.8.1
       yaml:
         specifier: 2.9.1
         version: 2.9.1
@@ -383,6 +395,24 @@ importers:
       '@bulrush/selector':
         specifier: workspace:*
         version: link:../selector
+
+  packages/kube:
+    dependencies:
+      '@bulrush/base':
+        specifier: workspace:*
+        version: link:../base
+      '@bulrush/model':
+        specifier: workspace:*
+        version: link:../model
+      '@kubernetes/client-node':
+        specifier: 2.0.1
+        version: 2.0.1(bare-buffer@3.7.3)
+      js-yaml:
+        specifier: 5.5.0
+        version: 5.5.0
+      yaml:
+        specifier: 2.9.1
+        version: 2.9.1
 
   packages/model:
     dependencies:
@@ -452,6 +482,9 @@ importers:
       '@bulrush/base':
         specifier: workspace:*
         version: link:../base
+      '@bulrush/kube':
+        specifier: workspace:*
+        version: link:../kube
       '@bulrush/model':
         specifier: workspace:*
         version: link:../model
@@ -2123,6 +2156,10 @@ packages:
     resolution: {integrity: sha512-dYDWdjSl5RNb7SgPxGQcRU+GtvP7s2fpkrY0r432PcOIaZ0/rBcxEZnQN67iJhFuQiVw754JDoPruPCNdGsbjg==}
     engines: {node: '>=12.0.0'}
 
+  protobufjs@8.8.1:
+    resolution: {integrity: sha512-d9e9179bjXSJdpJ3+R9fP8hzXsnKLyxTjHLG1dUzje8a27pPyXCe6PrcRtgx2rjoM3IZzHd2vAs+6J/BsO1k7Q==}
+    engines: {node: '>=12.0.0'}
+
   pump@3.0.4:
     resolution: {integrity: sha512-VS7sjc6KR7e1ukRFhQSY5LM2uBWAUPiOPa/A3mkKmiMwSmRFUITt0xuj+/lesgnCv+dPIEYlkzrcyXgquIHMcA==}
 
@@ -3765,6 +3802,10 @@ snapshots:
       '@protobufjs/pool': 1.1.0
       '@protobufjs/utf8': 1.1.2
       '@types/node': 26.6.7
+      long: 5.3.2
+
+  protobufjs@8.8.1:
+    dependencies:
       long: 5.3.2
 
   pump@3.0.4:
