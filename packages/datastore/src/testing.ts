@@ -8,4 +8,4 @@ export {
 export { type WriterServer, writerCompliance } from "./drivers/kubernetes/testing/writer-compliance.ts";
 export { FakeApiServer, type Fault, type SeenRequest, status } from "./drivers/kubernetes/testing/fake-api-server.ts";
 export type { StoredObject } from "./drivers/kubernetes/testing/fake-objects.ts";
-export { MemoryWriter } from "./testing/memory-writer.ts";
+export { type MemoryWriter, memoryWriter } from "./testing/memory-writer.ts";
