@@ -9,3 +9,8 @@ allowBuilds:
   msgpackr-extract: false
   pnpm: false
   protobufjs: false
+packageExtensions:
+  # dependency-cruiser parses with the compiler API, which TypeScript 7.0 does not provide.
+  dependency-cruiser:
+    dependencies:
+      typescript: 5.9.3

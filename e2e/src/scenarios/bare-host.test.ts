@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Explainer, type FlowEnd } from "@bulrush/calc";
 import { convertResources } from "@bulrush/convert";
+import { Explainer, type FlowEnd } from "@bulrush/explain";
 import { STEPS, TCP_PORTS } from "./bare-host.ts";
 
 const PEERS = { friend: "192.0.2.2", stranger: "192.0.2.3" } as const;

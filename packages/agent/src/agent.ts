@@ -1,5 +1,5 @@
 import { Backoff, type CancelTimer, type Clock, messageOf, sleep } from "@bulrush/base";
-import type { FlowText } from "@bulrush/calc";
+import type { FlowText } from "@bulrush/explain";
 import type {
   DataplaneEvents,
   DataplaneHandle,

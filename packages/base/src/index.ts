@@ -10,5 +10,4 @@ export { nearestName } from "./nearest-name.ts";
 export { RecentCache } from "./recent-cache.ts";
 export { printable } from "./printable.ts";
 export { type Random, seededRandom } from "./seeded-random.ts";
-export { sha1 } from "./sha1.ts";
-export { base64Url, sha224 } from "./sha224.ts";
+export { base64Url, sha1, sha224 } from "./hash.ts";

@@ -1,4 +1,5 @@
-import { CalcGraph, DataplaneState, explainFlow, type Flow, type FlowVerdict } from "@bulrush/calc";
+import { CalcGraph, DataplaneState } from "@bulrush/calc";
+import { explainFlow, type Flow, type FlowVerdict } from "@bulrush/explain";
 import type { Update } from "@bulrush/model";
 import type { PodFlow } from "./matrix.ts";
 

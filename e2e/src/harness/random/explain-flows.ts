@@ -1,4 +1,4 @@
-import type { FlowVerdict } from "@bulrush/calc";
+import type { FlowVerdict } from "@bulrush/explain";
 import type { Update } from "@bulrush/model";
 import { ECHO_REQUEST } from "../lab/icmp-packet.ts";
 import { Judge } from "../lab/verdicts.ts";

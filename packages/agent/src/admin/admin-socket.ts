@@ -3,7 +3,7 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import { connect } from "node:net";
 import { dirname } from "node:path";
 import { type CancelTimer, type Clock, messageOf } from "@bulrush/base";
-import type { FlowText } from "@bulrush/calc";
+import type { FlowText } from "@bulrush/explain";
 import type { DriftReport, HostReport, StagedConnections } from "@bulrush/dataplane";
 import type { Logger } from "@bulrush/service";
 import type { HostExplanation } from "../pipeline/live-dataplane.ts";

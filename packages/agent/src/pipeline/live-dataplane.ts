@@ -1,13 +1,5 @@
-import {
-  CalcError,
-  DataplaneState,
-  explainFlow,
-  type FlowText,
-  type IpSetDescription,
-  knownEnds,
-  parseFlow,
-  workloadIdText,
-} from "@bulrush/calc";
+import { DataplaneState, type IpSetDescription, workloadIdText } from "@bulrush/calc";
+import { explainFlow, FlowError, type FlowText, knownEnds, parseFlow } from "@bulrush/explain";
 import type {
   DataplaneCounters,
   DataplaneEvents,
@@ -134,7 +126,7 @@ export class LiveDataplane implements DataplaneHandle {
         verdict: { ...withProblems(verdict, this.#state, parsed.flow, problems), ...(notes.length > 0 && { notes }) },
       };
     } catch (error) {
-      if (!(error instanceof CalcError)) throw error;
+      if (!(error instanceof FlowError)) throw error;
       return { problem: error.message };
     }
   }

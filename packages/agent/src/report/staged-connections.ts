@@ -1,4 +1,5 @@
-import { CalcError, type DataplaneState, explainFlow, type Flow, type FlowVerdict, type Outcome } from "@bulrush/calc";
+import type { DataplaneState } from "@bulrush/calc";
+import { explainFlow, type Flow, FlowError, type FlowVerdict, type Outcome } from "@bulrush/explain";
 import type { StagedChange, StagedConnections, TrackedFlow } from "@bulrush/dataplane";
 
 /** Connections that differ in more than their source port. */
@@ -63,7 +64,7 @@ function judge(state: DataplaneState, flow: Flow): FlowVerdict | undefined {
   try {
     return explainFlow(state, flow, { whatIf: true });
   } catch (error) {
-    if (error instanceof CalcError) return undefined;
+    if (error instanceof FlowError) return undefined;
     throw error;
   }
 }

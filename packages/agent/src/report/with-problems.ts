@@ -1,4 +1,5 @@
-import { type DataplaneState, type Flow, type FlowVerdict, resolveFlow } from "@bulrush/calc";
+import type { DataplaneState } from "@bulrush/calc";
+import { type Flow, type FlowVerdict, resolveFlow } from "@bulrush/explain";
 import type { ProtectionProblem } from "@bulrush/dataplane";
 
 /** A policy verdict, with the protection problems that can make the flow behave differently. */

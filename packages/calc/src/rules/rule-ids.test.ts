@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { DataplaneRule } from "@bulrush/proto";
 import { encodeRule } from "./encode-rule.ts";
-import { ProtobufWriter } from "./protobuf-writer.ts";
 import { identifyRules, policySeed } from "./rule-ids.ts";
 
 type Unidentified = Omit<DataplaneRule, "rule_id">;
@@ -29,26 +28,22 @@ test("policySeed() differs for policies of one name", () => {
 });
 
 test("encodeRule() writes fields by number, in order, nested and long ones too", () => {
-  const out = new ProtobufWriter();
-  encodeRule(
-    {
-      action: "deny",
-      ip_version: 6,
-      protocol: { name: "tcp" },
-      src_net: ["10.0.0.0/8"],
-      dst_ports: [{ first: 80, last: 300 }],
-      icmp: { type: 0 },
-      not_icmp: { type: 3, code: 1 },
-      dst_ip_port_set_ids: ["x".repeat(130)],
-      http_match: { methods: ["GET"], paths: [{ prefix: "/a" }] },
-      metadata: { annotations: new Map([["k", "v"]]) },
-    },
-    out,
-  );
+  const bytes = encodeRule({
+    action: "deny",
+    ip_version: 6,
+    protocol: { name: "tcp" },
+    src_net: ["10.0.0.0/8"],
+    dst_ports: [{ first: 80, last: 300 }],
+    icmp: { type: 0 },
+    not_icmp: { type: 3, code: 1 },
+    dst_ip_port_set_ids: ["x".repeat(130)],
+    http_match: { methods: ["GET"], paths: [{ prefix: "/a" }] },
+    metadata: { annotations: new Map([["k", "v"]]) },
+  });
   const text = (hex: string): string => hex.replaceAll(" ", "");
   const ascii = (value: string): string => Buffer.from(value).toString("hex");
   assert.equal(
-    Buffer.from(out.bytes()).toString("hex"),
+    Buffer.from(bytes).toString("hex"),
     text(
       [
         `0a 04 ${ascii("deny")}`,

@@ -1,12 +1,9 @@
 import { base64Url, sha224 } from "@bulrush/base";
 import type { DataplaneRule, PolicyID } from "@bulrush/proto";
 import { encodeRule } from "./encode-rule.ts";
-import { ProtobufWriter } from "./protobuf-writer.ts";
 
 /** Characters of a rule id: 96 bits of a SHA-224. */
 const ID_LENGTH = 16;
-
-const writer = new ProtobufWriter();
 
 /**
  * What the chain of a policy's rules starts from. For a global policy the reference system's seed; the other kinds add
@@ -31,10 +28,7 @@ export function identifyRules(seed: string, rules: readonly Omit<DataplaneRule, 
   let hash = sha224(seed);
   const out: DataplaneRule[] = [];
   for (const rule of rules) {
-    writer.reset();
-    writer.raw(hash);
-    encodeRule(rule, writer);
-    hash = sha224(writer.bytes());
+    hash = sha224(hash, encodeRule(rule));
     out.push({ ...rule, rule_id: base64Url(hash).slice(0, ID_LENGTH) });
   }
   return out;

@@ -1,5 +1,5 @@
 import { compareStrings } from "@bulrush/base";
-import { Explainer, type FlowText, type KnownEnds, knownEnds, parseFlow, targetsOf } from "@bulrush/calc";
+import { Explainer, type FlowText, type KnownEnds, knownEnds, parseFlow, targetsOf } from "@bulrush/explain";
 import { readKV, type Update, type Value } from "@bulrush/model";
 import type { KV, ServerMessage } from "@bulrush/proto";
 import type { AskedFlow, Explained, ExplainAnswer, LoadedSnapshot } from "./messages.ts";

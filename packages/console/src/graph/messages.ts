@@ -1,4 +1,4 @@
-import type { FlowVerdict } from "@bulrush/calc";
+import type { FlowVerdict } from "@bulrush/explain";
 import type { ListedTier } from "./policy-list.ts";
 
 /** A flow as it is typed. */

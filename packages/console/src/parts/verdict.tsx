@@ -1,4 +1,4 @@
-import type { ExplainStep, FlowVerdict, HostVerdict, Outcome, SideVerdict } from "@bulrush/calc";
+import type { ExplainStep, FlowVerdict, HostVerdict, Outcome, SideVerdict } from "@bulrush/explain";
 import type { JSX } from "preact";
 import { routeHash } from "../data/use-route.ts";
 import type { AskedFlow } from "../graph/messages.ts";

@@ -1,5 +1,5 @@
-import type { FlowText } from "@bulrush/calc";
-import type { Arguments } from "../cli/arguments.ts";
+import type { FlowText } from "@bulrush/explain";
+import type { Arguments } from "../cli/command.ts";
 import { usageError } from "../errors.ts";
 import type { SourcedVerdict } from "../flow/find-source.ts";
 import { askAgent } from "./agent-client.ts";

@@ -1,9 +1,8 @@
 import { messageOf } from "@bulrush/base";
-import { type FlowText, type FlowVerdict, parseFlow } from "@bulrush/calc";
+import { type FlowText, type FlowVerdict, parseFlow } from "@bulrush/explain";
 import { SOCKET_OPTION } from "../agent/agent-client.ts";
 import { explainByAgent } from "../agent/explain-by-agent.ts";
-import type { Arguments } from "../cli/arguments.ts";
-import type { Command } from "../cli/command.ts";
+import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { inputError, usageError } from "../errors.ts";
 import { type Explainer, explainerFor } from "../flow/explain-input.ts";
@@ -18,8 +17,6 @@ const FORMATS = ["text", "json", "ndjson", "yaml"] as const;
 
 /** bulrushctl explain -f PATH --from A --to B ..., or --flows FILE */
 export const explain: Command = {
-  name: "explain",
-  summary: "Say whether a connection is allowed, and which rule decides",
   usage: [
     "explain -f PATH | --live  --from POD|IP --to POD|IP --protocol PROTO --port PORT [-o FORMAT]",
     "explain -f PATH | --live  --flows FILE [-o FORMAT]",

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Random, seededRandom } from "@bulrush/base";
-import type { Flow, FlowEnd } from "@bulrush/calc";
 import { convertResources } from "@bulrush/convert";
+import type { Flow, FlowEnd } from "@bulrush/explain";
 import type { Resource } from "@bulrush/model";
 import { type Explainer, explainerFor } from "../flow/explain-input.ts";
 import { compareWorlds, type FlowChange, sideChanges } from "./compare.ts";

@@ -1,4 +1,4 @@
-import type { FlowVerdict, Outcome } from "@bulrush/calc";
+import type { FlowVerdict, Outcome } from "@bulrush/explain";
 import type { PortRange } from "@bulrush/proto";
 import type { Explainer } from "../flow/explain-input.ts";
 import { decidedBy } from "../flow/print-verdict.ts";

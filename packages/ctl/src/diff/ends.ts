@@ -1,4 +1,5 @@
-import type { DataplaneState, FlowEnd, StateWorkload } from "@bulrush/calc";
+import type { DataplaneState, StateWorkload } from "@bulrush/calc";
+import type { FlowEnd } from "@bulrush/explain";
 import { type Address, parseAddress } from "@bulrush/ip";
 import type { DataplaneHostEndpoint } from "@bulrush/proto";
 import { outsideAddresses } from "./outside-addresses.ts";

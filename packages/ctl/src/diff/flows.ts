@@ -1,4 +1,4 @@
-import type { Flow } from "@bulrush/calc";
+import type { Flow } from "@bulrush/explain";
 import type { EndClass } from "./ends.ts";
 import type { Traffic } from "./traffic.ts";
 

@@ -1,15 +1,15 @@
+import type { DataplaneState } from "@bulrush/calc";
+import { felixParametersOf } from "@bulrush/convert";
 import {
-  type DataplaneState,
-  type ExplainerOptions,
   Explainer as FlowExplainer,
+  type ExplainerOptions,
   type Flow,
+  type FlowText,
   type FlowVerdict,
   type KnownEnds,
-  type FlowText,
   knownEnds,
   targetsOf,
-} from "@bulrush/calc";
-import { felixParametersOf } from "@bulrush/convert";
+} from "@bulrush/explain";
 import type { PodResource, Update } from "@bulrush/model";
 import type { World } from "../input/world.ts";
 import { deletedByStaged } from "./deleted-by-staged.ts";

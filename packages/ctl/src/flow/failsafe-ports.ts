@@ -1,5 +1,6 @@
-import { type FailsafePorts, probeConfig } from "@bulrush/calc";
+import { probeConfig } from "@bulrush/calc";
 import { felixParametersOf } from "@bulrush/convert";
+import type { FailsafePorts } from "@bulrush/explain";
 import type { Update } from "@bulrush/model";
 
 /** The failsafe ports that agents have by the settings of all hosts. */

@@ -1,4 +1,4 @@
-import type { FlowVerdict, HostVerdict, SideVerdict } from "@bulrush/calc";
+import type { FlowVerdict, HostVerdict, SideVerdict } from "@bulrush/explain";
 import type { ProtectionProblem } from "@bulrush/dataplane";
 import { DatastoreError } from "@bulrush/datastore";
 import type { ResourceId } from "@bulrush/convert";

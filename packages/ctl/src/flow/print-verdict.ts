@@ -1,4 +1,4 @@
-import type { ExplainStep, HostVerdict, Outcome, SideVerdict } from "@bulrush/calc";
+import type { ExplainStep, HostVerdict, Outcome, SideVerdict } from "@bulrush/explain";
 import { problemText } from "@bulrush/proto";
 import type { Output } from "../cli/io.ts";
 import type { Sourced, SourcedVerdict } from "./find-source.ts";

@@ -1,5 +1,5 @@
 import { printable } from "@bulrush/base";
-import type { FlowText } from "@bulrush/calc";
+import type { FlowText } from "@bulrush/explain";
 import type { Output } from "../cli/io.ts";
 import { decidedBy, verdictRecord, word } from "../flow/print-verdict.ts";
 import type { FlowResult, TestResult } from "./run-tests.ts";

@@ -1,4 +1,4 @@
-import { type FlowText, type FlowVerdict, type Outcome, parseFlow } from "@bulrush/calc";
+import { type FlowText, type FlowVerdict, type Outcome, parseFlow } from "@bulrush/explain";
 import type { Explainer } from "../flow/explain-input.ts";
 import { decidedBy } from "../flow/print-verdict.ts";
 import type { PolicyTest, SideExpectation } from "./test-file.ts";

@@ -1,5 +1,5 @@
 import { nearestName } from "@bulrush/base";
-import type { FlowText } from "@bulrush/calc";
+import type { FlowText } from "@bulrush/explain";
 import { readYamlDocument } from "@bulrush/datastore";
 import { inputError } from "../errors.ts";
 

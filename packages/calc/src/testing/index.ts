@@ -1,0 +1,23 @@
+export { type Contents, type View, entriesOf } from "./brute-force/contents.ts";
+export { Coverage, POLICY_COVERAGE } from "./brute-force/coverage.ts";
+export { type Dice, dice } from "./brute-force/dice.ts";
+export { mustCidr } from "./brute-force/items.ts";
+export { hasType, orderedTiers, policiesFor } from "./brute-force/policies.ts";
+export { V4, V6 } from "./brute-force/random-endpoint.ts";
+export { PORT_NUMBERS } from "./brute-force/random-rule.ts";
+export { actionOf, ipVersionOf, sideOf } from "./brute-force/rules.ts";
+export { type Sequence, randomContents } from "./brute-force/sequence.ts";
+export { type SetSpec, netsOf, portMembers, serviceNets, servicePorts } from "./brute-force/sets.ts";
+export { shrink } from "./brute-force/shrink.ts";
+export {
+  hostEndpoint,
+  labelMap,
+  networkSet,
+  policy,
+  profileLabels,
+  profileRules,
+  slice,
+  tier,
+  workload,
+} from "./fixtures.ts";
+export { type KV, Rig, type State, update } from "./harness.ts";

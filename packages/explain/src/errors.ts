@@ -1,0 +1,16 @@
+import { CodedError, type CodedErrorOptions } from "@bulrush/base";
+
+type FlowErrorCode =
+  /** An address, protocol or port is malformed, or an address has the wrong IP version. */
+  | "FLOW_INVALID"
+  /** The flow names a workload, node or host endpoint that does not exist. */
+  | "FLOW_ENDPOINT_UNKNOWN";
+
+/** A flow cannot be evaluated. */
+export class FlowError extends CodedError {
+  override readonly name = "FlowError";
+
+  constructor(message: string, options: CodedErrorOptions & { readonly code: FlowErrorCode }) {
+    super(message, options);
+  }
+}
