@@ -13,7 +13,7 @@ test("the program in bin/ lists its commands, when it is called alone", async ()
 test("every command has help with usage, options and examples, also in a line that is wrong", async () => {
   for (const entry of COMMANDS) {
     const command = await entry.load();
-    assert.deepEqual([command.name, command.summary], [entry.name, entry.summary]);
+    assert.equal((await runCli([entry.name, "--help"])).code, 0);
     assert.ok(command.examples.length > 0, entry.name);
   }
   const { code, out } = await runCli(["explain", "--nonsense", "--help"]);
@@ -26,8 +26,8 @@ test("every command has help with usage, options and examples, also in a line th
 test("a wrong command line is exit 2 with a hint", async () => {
   assert.equal((await spawnCli(["validate"])).code, 2);
   const rows: readonly [argv: string[], err: RegExp][] = [
-    [["explian"], /error: Unknown command "explian"; did you mean explain\?\nTry bulrushctl --help/],
-    [["validate"], /error: -f, --file PATH is needed\nTry bulrushctl validate --help/],
+    [["explian"], /error: unknown command 'explian'\n\(Did you mean explain\?\)\nTry bulrushctl --help/],
+    [["validate"], /error: required option '-f, --file <PATH>' not specified\nTry bulrushctl validate --help/],
     [["convert", "-f", "x", "-o", "xml"], /error: Unknown output format "xml"; this command knows ndjson, json, yaml/],
     [["calc", "--hostname", "h"], /error: -f PATH or --stream is needed/],
   ];

@@ -1,7 +1,6 @@
 import { request, type IncomingMessage } from "node:http";
 import { messageOf } from "@bulrush/base";
-import type { Arguments } from "../cli/arguments.ts";
-import type { OptionSpec } from "../cli/option.ts";
+import type { Arguments, OptionSpec } from "../cli/command.ts";
 import { inputError } from "../errors.ts";
 
 const DEFAULT_SOCKET = "/var/run/calico/bulrush-agent.sock";

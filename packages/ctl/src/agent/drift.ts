@@ -1,7 +1,6 @@
 import { printable } from "@bulrush/base";
 import type { DriftItem, DriftReport } from "@bulrush/dataplane";
-import type { Arguments } from "../cli/arguments.ts";
-import type { Command } from "../cli/command.ts";
+import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { outputFormat, outputOption, printValue } from "../output/format.ts";
 import { printRows } from "../store/print-table.ts";
@@ -11,8 +10,6 @@ const FORMATS = ["text", "json", "yaml"] as const;
 
 /** bulrushctl drift */
 export const drift: Command = {
-  name: "drift",
-  summary: "Show what this host's kernel has other than meant, and what was repaired lately",
   usage: ["drift [--socket PATH] [-o FORMAT]"],
   description: [
     "Asks the agent of this host to read back its nf_tables, routes and neighbours and to compare them with what policy asks for. Nothing is repaired by asking: the agent does that by itself, as soon as the kernel tells of a change, and at its refresh intervals.",

@@ -1,8 +1,7 @@
 import { printable } from "@bulrush/base";
 import type { EndpointReport, HostReport } from "@bulrush/dataplane";
 import { problemText } from "@bulrush/proto";
-import type { Arguments } from "../cli/arguments.ts";
-import type { Command } from "../cli/command.ts";
+import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo, Output } from "../cli/io.ts";
 import { inputError } from "../errors.ts";
 import { outputFormat, outputOption, printValue } from "../output/format.ts";
@@ -12,8 +11,6 @@ const FORMATS = ["text", "json", "yaml"] as const;
 
 /** bulrushctl endpoints [NAME...] */
 export const endpoints: Command = {
-  name: "endpoints",
-  summary: "Show what the agent of this host guards, and by which policies",
   usage: ["endpoints [NAME...] [--socket PATH] [-o FORMAT]"],
   description: [
     "Asks the agent of this host for its pods and host endpoints as it has them now: interface, addresses, the policies that judge each, in the order in which packets meet them, and whether it is up. A pod is down while its interface is not there, not up, or not configured yet; a host endpoint while its interface is not up, and in error where it guards no interface of this host. Before that, how far the kernel is: in-sync once it is up to date, retrying while a write fails.",

@@ -1,7 +1,6 @@
 import { printable } from "@bulrush/base";
 import type { FlowRecord } from "@bulrush/dataplane";
-import type { Arguments } from "../cli/arguments.ts";
-import type { Command } from "../cli/command.ts";
+import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { formatJson } from "../output/json.ts";
 import { outputFormat, outputOption } from "../output/format.ts";
@@ -13,8 +12,6 @@ type Line = FlowRecord | { readonly lost: number };
 
 /** bulrushctl flows */
 export const flows: Command = {
-  name: "flows",
-  summary: "Show connections that rules of this host have denied or logged",
   usage: ["flows [--follow] [--socket PATH] [-o FORMAT]"],
   description: [
     "Asks the agent of this host for the flows that it knows to be denied, or matched by a Log rule: when, which endpoint, from where to where, and the tier, policy and rule. The agent keeps the last 1,000, and none at all unless its setting FlowLogsLocalReporter is Enabled.",

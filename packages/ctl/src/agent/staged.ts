@@ -1,7 +1,6 @@
 import type { StagedConnections } from "@bulrush/dataplane";
 import { PROTOCOL_NUMBERS } from "@bulrush/model";
-import type { Arguments } from "../cli/arguments.ts";
-import type { Command } from "../cli/command.ts";
+import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { outputFormat, outputOption, printValue } from "../output/format.ts";
 import { printRows } from "../store/print-table.ts";
@@ -13,8 +12,6 @@ const NAME_OF: ReadonlyMap<number, string> = new Map([...PROTOCOL_NUMBERS].map((
 
 /** bulrushctl staged */
 export const staged: Command = {
-  name: "staged",
-  summary: "Show which connections of this host's pods staged policies would end",
   usage: ["staged [--socket PATH] [-o FORMAT]"],
   description: [
     "Asks the agent of this host to judge the connections that its kernel tracks, at pods of this host: as policy is, and with the staged policies enforced. Prints those that would be judged otherwise, with what decides then. Connections that differ in their source port only are one; behind a service it is the backend that counts.",

@@ -1,28 +1,48 @@
-import type { Arguments } from "./arguments.ts";
 import type { CommandIo } from "./io.ts";
-import type { OptionSpec } from "./option.ts";
 
-/** A line of the help's examples. */
-interface Example {
-  readonly line: string;
-  readonly what: string;
+/** An entry in the list of subcommands. A command is loaded on demand, so that it pays only for its own imports. */
+export interface CommandEntry {
+  readonly name: string;
+  /** One imperative line for the list of commands. */
+  readonly summary: string;
+  load(): Promise<Command>;
 }
 
-/** A subcommand. Its help teaches: what it is for, each option, examples that can be pasted. */
+/** The help text, options and implementation of a subcommand. */
 export interface Command {
-  readonly name: string;
-  /** One line for the list of commands. */
-  readonly summary: string;
-  /** Without the program's name: "validate -f PATH [-o FORMAT]". */
+  /** Synopses without the program name: "validate -f PATH [-o FORMAT]". */
   readonly usage: readonly string[];
-  /** Paragraphs. */
+  /** One string per paragraph. */
   readonly description: readonly string[];
-  /** Lines of a file that the command reads, printed as they are behind the description. */
+  /** Lines of a sample input file, printed verbatim. */
   readonly sample?: readonly string[];
   readonly options: readonly OptionSpec[];
-  readonly examples: readonly Example[];
-  /** Exit code when the input is bad. Default: 1; a command whose 1 is an answer has 2. */
+  readonly examples: readonly { readonly what: string; readonly line: string }[];
+  /** Exit code for invalid input. Defaults to 1; commands that use 1 as a result, such as `diff`, set 2. */
   readonly failureCode?: number;
-  /** Resolves with the exit code; throws CtlError for what the user did wrong. */
+  /** Returns the exit code. Throws a CtlError for invalid usage or input. */
   run(args: Arguments, io: CommandIo): Promise<number>;
+}
+
+/** A command-line option. Any option may be repeated. */
+export interface OptionSpec {
+  /** Long name without dashes. */
+  readonly name: string;
+  /** Single-letter alias. */
+  readonly short?: string;
+  /** Placeholder for the value in the help, such as "PATH". An option without one is a Boolean flag. */
+  readonly value?: string;
+  readonly doc: string;
+}
+
+/** The parsed arguments of a subcommand. Options are looked up by their long name. */
+export interface Arguments {
+  readonly positionals: readonly string[];
+  has(name: string): boolean;
+  /** Returns the last value of the option. */
+  get(name: string): string | undefined;
+  /** Returns every value of the option, in order. */
+  all(name: string): readonly string[];
+  /** Returns the last value of the option. Throws CTL_USAGE if the option is missing. */
+  need(name: string): string;
 }

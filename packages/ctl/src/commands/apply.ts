@@ -1,8 +1,7 @@
 import { applyResource, type DatastoreWriter, saysTheSame } from "@bulrush/datastore";
 import { resourceIdOf } from "@bulrush/convert";
 import type { Resource } from "@bulrush/model";
-import type { Arguments } from "../cli/arguments.ts";
-import type { Command } from "../cli/command.ts";
+import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { inputError } from "../errors.ts";
 import { judgeManifests } from "../input/judge.ts";
@@ -18,8 +17,6 @@ const FORMATS = ["text", "json", "ndjson", "yaml"] as const;
 
 /** bulrushctl apply -f PATH */
 export const apply: Command = {
-  name: "apply",
-  summary: "Create or replace resources in the datastore",
   usage: ["apply -f PATH [--dry-run] [-o FORMAT]"],
   description: [
     "Checks the manifests as validate does; if anything is bad, says what and where, and writes nothing. Then makes the datastore hold each resource: creates it, replaces it, or leaves it where it says the same already. Tiers come before policies.",

@@ -1,7 +1,6 @@
 import type { CalcMessage } from "@bulrush/calc";
 import { createValidationFilter } from "@bulrush/model";
-import type { Arguments } from "../cli/arguments.ts";
-import type { Command } from "../cli/command.ts";
+import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { usageError } from "../errors.ts";
 import { parseStreamLine } from "../input/kv-line.ts";
@@ -14,8 +13,6 @@ const FORMATS = ["ndjson", "json", "yaml"] as const;
 
 /** bulrushctl calc -f PATH --hostname H */
 export const calc: Command = {
-  name: "calc",
-  summary: "Show what the calculation graph sends to one host's dataplane",
   usage: ["calc -f PATH --hostname HOST [-o FORMAT]", "calc --stream --hostname HOST [-f PATH] [-o FORMAT]"],
   description: [
     "Runs the calculation graph of one host on the manifests and prints the messages that it sends to the dataplane once it is in sync, in the order sent: IP sets, then the policies and profiles that use them, then the endpoints that use those.",

@@ -1,6 +1,5 @@
 import type { Update } from "@bulrush/model";
-import type { Arguments } from "../cli/arguments.ts";
-import type { Command } from "../cli/command.ts";
+import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { FILE_OPTION, readManifestsAloud } from "../input/manifests.ts";
 import { outputFormat, outputOption, printItems } from "../output/format.ts";
@@ -9,8 +8,6 @@ const FORMATS = ["ndjson", "json", "yaml"] as const;
 
 /** bulrushctl convert -f PATH */
 export const convert: Command = {
-  name: "convert",
-  summary: "Show the internal key-value pairs that manifests become",
   usage: ["convert -f PATH [-o FORMAT]"],
   description: [
     "Prints the v1 key-value pairs that the felix syncer makes of the manifests, sorted by key: what Typha would send to every agent. A resource that cannot be read is reported on standard error, and what stands in its place (never something wider) is printed.",

@@ -1,14 +1,11 @@
 import { readRuleCounters, type RuleCounter } from "@bulrush/dataplane";
 import { openNftConnection } from "@bulrush/nftables";
-import type { Arguments } from "../cli/arguments.ts";
-import type { Command } from "../cli/command.ts";
+import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { printRows } from "../store/print-table.ts";
 
 /** bulrushctl counters */
 export const counters: Command = {
-  name: "counters",
-  summary: "Show how many packets each rule of this host has seen",
   usage: ["counters [--all] [--json]"],
   description: [
     "Reads the rules of policies and profiles, and the ends of tiers and endpoints, out of this host's kernel and prints what they have counted since their chain was written last. It needs no agent and no datastore, but the right to read nf_tables (CAP_NET_ADMIN in the host's network namespace).",

@@ -158,7 +158,7 @@ const failures: readonly [title: string, argv: string[], code: number, err: RegE
   ["delete without names", ["delete", "tier"], 2, /names/],
   ["delete of a built-in tier", ["delete", "tier", "default"], 1, /in every cluster; --force/],
   ["delete of ClusterInformation", ["delete", "clusterinfo", "default"], 1, /No agent starts/],
-  ["apply without a path", ["apply"], 2, /-f, --file PATH is needed/],
+  ["apply without a path", ["apply"], 2, /'-f, --file <PATH>' not specified/],
 ];
 for (const [title, argv, code, err] of failures) {
   test(`exit code and reason: ${title}`, async () => {

@@ -1,8 +1,7 @@
 import { datastoreCodeOf, type DatastoreWriter } from "@bulrush/datastore";
 import { type ResourceId, resourceIdOf } from "@bulrush/convert";
 import { BUILT_IN_TIERS, CALICO_V3, isObject } from "@bulrush/model";
-import type { Arguments } from "../cli/arguments.ts";
-import type { Command } from "../cli/command.ts";
+import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { inputError, usageError } from "../errors.ts";
 import { FILE_OPTION, readManifests } from "../input/manifests.ts";
@@ -19,8 +18,6 @@ const FORMATS = ["text", "json", "ndjson", "yaml"] as const;
 
 /** bulrushctl delete KIND NAME... | -f PATH. The name of the variable: `delete` is a word of the language. */
 export const deleteCommand: Command = {
-  name: "delete",
-  summary: "Remove resources from the datastore",
   usage: [
     "delete KIND NAME... [-n NAMESPACE] [--ignore-not-found] [-o FORMAT]",
     "delete -f PATH [--ignore-not-found] [-o FORMAT]",

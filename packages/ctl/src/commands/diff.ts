@@ -1,7 +1,6 @@
 import { loadManifests } from "@bulrush/datastore";
 import type { ManifestResource } from "@bulrush/convert";
-import type { Arguments } from "../cli/arguments.ts";
-import type { Command } from "../cli/command.ts";
+import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { type Comparison, compareWorlds } from "../diff/compare.ts";
 import { comparisonText } from "../diff/print.ts";
@@ -21,8 +20,6 @@ const NOTHING: World = { updates: [], resources: [], problems: [] };
 
 /** bulrushctl diff --against PATH | --live, -f PATH, --delete PATH */
 export const diff: Command = {
-  name: "diff",
-  summary: "Say which connections change if manifests are applied, and through which rule",
   usage: [
     "diff --against PATH | --live  [-f PATH]... [--delete PATH]... [-o FORMAT]",
     "diff --against PATH | --live  --whole -f PATH... [-o FORMAT]",
@@ -35,10 +32,10 @@ export const diff: Command = {
     "Exit code as of diff: 0 if no connection changes, 1 if some do, 2 for trouble; also 2 when nothing was found but not all was looked at, or a manifest cannot be read.",
   ],
   options: [
-    { name: "against", value: "PATH", multiple: true, doc: "Manifests of how things stand." },
+    { name: "against", value: "PATH", doc: "Manifests of how things stand." },
     { name: "live", doc: "How things stand is what the datastore of the environment holds." },
-    { name: "file", short: "f", value: "PATH", multiple: true, doc: "Manifests to be applied." },
-    { name: "delete", value: "PATH", multiple: true, doc: "Manifests of what is to be deleted." },
+    { name: "file", short: "f", value: "PATH", doc: "Manifests to be applied." },
+    { name: "delete", value: "PATH", doc: "Manifests of what is to be deleted." },
     { name: "whole", doc: "What -f does not name is deleted." },
     { name: "enforce-staged", doc: "Staged policies are enforced, or take away what they stand for." },
     { name: "max-flows", value: "N", doc: `Judge at most so many flows. Default: ${DEFAULT_MAX_FLOWS}.` },

@@ -174,7 +174,7 @@ test("explain refuses a command line that asks for two things", async () => {
   const rows: readonly [argv: string[], err: RegExp][] = [
     [["--flows", "x", "--port", "80"], /--port does not go with --flows/],
     [["--flows", "x", "-o", "text"], /--flows prints json, ndjson or yaml/],
-    [["--to", "shop/db", "--port", "1"], /--from POD\|IP is needed/],
+    [["--to", "shop/db", "--port", "1"], /'--from <POD\|IP>' not specified/],
   ];
   for (const [argv, err] of rows) {
     const result = await runCli(["explain", "-f", SHOP, ...argv]);

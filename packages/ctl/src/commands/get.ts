@@ -1,8 +1,7 @@
 import type { DatastoreWriter } from "@bulrush/datastore";
 import { type ResourceId, resourceIdOf } from "@bulrush/convert";
 import { type KindFacts, KINDS, type Resource } from "@bulrush/model";
-import type { Arguments } from "../cli/arguments.ts";
-import type { Command } from "../cli/command.ts";
+import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { inputError, usageError } from "../errors.ts";
 import { outputFormat, outputOption, printValue } from "../output/format.ts";
@@ -18,8 +17,6 @@ const FORMATS = ["table", "json", "yaml", "name"] as const;
 
 /** bulrushctl get KIND [NAME...] */
 export const get: Command = {
-  name: "get",
-  summary: "Show what the datastore holds",
   usage: ["get KIND[,KIND] [NAME...] [-n NAMESPACE | -A] [-l SELECTOR] [-o FORMAT]"],
   description: [
     "Prints resources from the datastore: all of a kind, or the named ones. KIND is a plural, a singular, or a short name (np, gnp, hep, pool, ...); `networkpolicies` are Calico's, `networkpolicies.networking.k8s.io` those of Kubernetes; `all` is every kind.",

@@ -7,16 +7,13 @@ import {
   findLegacyData,
   legacyDataError,
 } from "@bulrush/datastore";
-import type { Arguments } from "../cli/arguments.ts";
-import type { Command } from "../cli/command.ts";
+import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { STORE_NOTE } from "../store/store-note.ts";
 import { withWriter } from "../store/with-writer.ts";
 
 /** bulrushctl initialise */
 export const initialise: Command = {
-  name: "initialise",
-  summary: "Create what every datastore needs: ClusterInformation and the tiers",
   usage: ["initialise [--install-crds] [--cluster-type TYPE] [--calico-version VERSION]"],
   description: [
     "Creates the ClusterInformation `default` and the tiers `default`, `kube-admin` and `kube-baseline` where they are missing, and leaves what is there. Typha does the same by itself where it may (TYPHA_INITIALISEDATASTORE); this is for the cases where it may only read.",

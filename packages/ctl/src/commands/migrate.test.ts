@@ -159,7 +159,7 @@ test("migrate --abort opens the source after a failure, and only then", async ()
 });
 
 const lines: readonly [title: string, argv: string[], code: number, err: RegExp][] = [
-  ["without a target", ["--from", "file:/x"], 2, /--to STORE is needed/],
+  ["without a target", ["--from", "file:/x"], 2, /'--to <STORE>' not specified/],
   ["of a datastore into itself", ["--from", "file:/x", "--to", "file:/x"], 2, /are the same datastore/],
   ["of an unknown type", ["--from", "redis", "--to", "file:/x"], 1, /DATASTORE_TYPE is "redis"/],
   [

@@ -1,7 +1,6 @@
 import { randomUUID } from "node:crypto";
 import { datastoreConfigFromEnvironment, findLegacyData, legacyDataError } from "@bulrush/datastore";
-import type { Arguments } from "../cli/arguments.ts";
-import type { Command } from "../cli/command.ts";
+import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { legacyNote } from "../migrate/legacy-note.ts";
 import { abortMigration, migrate as migrateStores, type MigrationReport } from "../migrate/migration.ts";
@@ -16,8 +15,6 @@ const LIMIT_MS = 86_400_000;
 
 /** bulrushctl migrate --from STORE --to STORE */
 export const migrate: Command = {
-  name: "migrate",
-  summary: "Copy everything from one datastore into another, with both locked",
   usage: [
     "migrate --from STORE --to STORE [--merge] [--unlock-source] [-o FORMAT]",
     "migrate --from STORE --to STORE --abort",

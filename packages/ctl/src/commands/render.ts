@@ -2,8 +2,7 @@ import type { CalcMessage } from "@bulrush/calc";
 import { renderRuleset } from "@bulrush/dataplane";
 import { formatRuleset } from "@bulrush/nftables";
 import type { ToDataplane } from "@bulrush/proto";
-import type { Arguments } from "../cli/arguments.ts";
-import type { Command } from "../cli/command.ts";
+import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { usageError } from "../errors.ts";
 import { graphInSync } from "../input/graph.ts";
@@ -12,8 +11,6 @@ import { FILE_OPTION, readManifestsAloud } from "../input/manifests.ts";
 
 /** bulrushctl render -f PATH --hostname H */
 export const render: Command = {
-  name: "render",
-  summary: "Show the nftables ruleset of one host",
   usage: ["render -f PATH --hostname HOST [--set NAME=VALUE]..."],
   description: [
     "Prints the whole ruleset that the agent of a host would put into the kernel for these manifests, in the syntax of nft: it can be read by people, compared between two versions of the manifests, and checked with `nft --check -f`. It is made by the agent's own graph and dataplane code.",
@@ -25,7 +22,6 @@ export const render: Command = {
       name: "set",
       value: "NAME=VALUE",
       doc: "An agent setting by its FelixConfiguration name, as the agent's environment would have it. May be given several times.",
-      multiple: true,
     },
   ],
   examples: [

@@ -1,6 +1,5 @@
 import { policyIdText } from "@bulrush/calc";
-import type { Arguments } from "../cli/arguments.ts";
-import type { Command } from "../cli/command.ts";
+import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { inputError, usageError } from "../errors.ts";
 import { sourceText } from "../flow/print-verdict.ts";
@@ -17,8 +16,6 @@ const FORMATS = ["table", "json", "ndjson", "yaml"] as const;
 
 /** bulrushctl rules -f PATH | --live [POLICY...] */
 export const rules: Command = {
-  name: "rules",
-  summary: "Say where each rule that agents count was written",
   usage: ["rules -f PATH | --live  [POLICY...] [-o FORMAT]"],
   description: [
     "Explanations, counters, flow logs, metrics and the comments in the kernel number the rules of a policy as agents have them, from 0 in each direction. One rule of Kubernetes becomes one for each of its protocols and peers, so that their rule 3 may be in the second one of the manifest. This prints for each number the field that it comes from.",

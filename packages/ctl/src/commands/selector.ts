@@ -1,6 +1,5 @@
 import { explainMismatch, type Selector, type SelectorError, tryParseSelector } from "@bulrush/selector";
-import type { Arguments } from "../cli/arguments.ts";
-import type { Command } from "../cli/command.ts";
+import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { inputError, usageError } from "../errors.ts";
 import { outputFormat, outputOption, printValue } from "../output/format.ts";
@@ -9,8 +8,6 @@ const FORMATS = ["text", "json", "yaml"] as const;
 
 /** bulrushctl selector match|format|id EXPR */
 export const selector: Command = {
-  name: "selector",
-  summary: "Try a label selector: match, canonical form, id",
   usage: ["selector match EXPR --labels a=b,c=d", "selector format EXPR", "selector id EXPR"],
   description: [
     "Answers questions about one label selector, as policies have them in `selector`, `namespaceSelector` and so on. `match` prints true or false for a set of labels; `format` prints the canonical text, which is the same for all spellings of one selector; `id` prints the id of the IP set that the selector becomes in the kernel.",
@@ -21,7 +18,6 @@ export const selector: Command = {
       short: "l",
       value: "LABELS",
       doc: "Labels to match, name=value and commas between. May be given several times.",
-      multiple: true,
     },
     { name: "exit-code", doc: "With match: exit 1 when the labels do not match." },
     outputOption(FORMATS, "text"),

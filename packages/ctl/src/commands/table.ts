@@ -1,11 +1,6 @@
-import type { Command } from "../cli/command.ts";
+import type { CommandEntry } from "../cli/command.ts";
 
-/** A command as the list knows it: its code is loaded when it is run. */
-export interface CommandEntry extends Pick<Command, "name" | "summary"> {
-  load(): Promise<Command>;
-}
-
-/** All commands, in the order of the help. Each in a file of its own name. */
+/** All subcommands, in the order of the help. */
 export const COMMANDS: readonly CommandEntry[] = [
   {
     name: "validate",

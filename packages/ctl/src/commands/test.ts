@@ -1,8 +1,7 @@
 import { readFile } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
 import { messageOf } from "@bulrush/base";
-import type { Arguments } from "../cli/arguments.ts";
-import type { Command } from "../cli/command.ts";
+import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { inputError, usageError } from "../errors.ts";
 import { explainerFor } from "../flow/explain-input.ts";
@@ -17,8 +16,6 @@ const FORMATS = ["text", "json", "yaml", "junit"] as const;
 
 /** bulrushctl test FILE [-f PATH | --live] */
 export const testCommand: Command = {
-  name: "test",
-  summary: "Check that policy does what a file of expectations says",
   usage: ["test FILE [-f PATH | --live] [-o FORMAT]"],
   description: [
     "Judges the connections of a file of tests with the graph that the agents program the kernel from, and compares the verdicts with what the file expects: unit tests for policy, made for CI. FILE is YAML or JSON; its manifests are named beside it, or by -f, or they are those of the datastore (--live).",

@@ -1,6 +1,5 @@
 import type { Problem } from "@bulrush/convert";
-import type { Arguments } from "../cli/arguments.ts";
-import type { Command } from "../cli/command.ts";
+import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { judgeManifests } from "../input/judge.ts";
 import { FILE_OPTION, readManifests, reportProblems } from "../input/manifests.ts";
@@ -10,8 +9,6 @@ const FORMATS = ["text", "json", "ndjson", "yaml"] as const;
 
 /** bulrushctl validate -f PATH */
 export const validate: Command = {
-  name: "validate",
-  summary: "Check manifests and say what is wrong, by file and field",
   usage: ["validate -f PATH [-o FORMAT]"],
   description: [
     "Reads manifests as the agents would and checks every resource: its kind, its fields, selectors, addresses, ports, and that no two files define the same thing. Prints what is wrong with file, line and field.",

@@ -2,9 +2,8 @@ import { request as httpRequest, type IncomingMessage } from "node:http";
 import { request as httpsRequest, type RequestOptions } from "node:https";
 import { messageOf } from "@bulrush/base";
 import { type TLSMaterial, tlsFromParameters, tlsOptions } from "@bulrush/sync-client";
-import type { Arguments } from "../cli/arguments.ts";
+import type { Arguments, OptionSpec } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
-import type { OptionSpec } from "../cli/option.ts";
 import { inputError, usageError } from "../errors.ts";
 import { TLS_OPTIONS, tlsParameters } from "../tls/tls-options.ts";
 
@@ -14,7 +13,6 @@ export const ADMIN_OPTIONS: readonly OptionSpec[] = [
     name: "admin",
     value: "URL",
     doc: "Admin API of a Typha; several times for several Typhas. Default: http://localhost:9097. https needs the TLS options.",
-    multiple: true,
   },
   ...TLS_OPTIONS,
 ];

@@ -1,8 +1,6 @@
 import { SYNCER_TYPES } from "@bulrush/proto";
-import type { Arguments } from "../cli/arguments.ts";
-import type { Command } from "../cli/command.ts";
+import type { Arguments, Command, OptionSpec } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
-import type { OptionSpec } from "../cli/option.ts";
 import { usageError } from "../errors.ts";
 import { outputFormat, outputOption, printItems } from "../output/format.ts";
 import { printRows } from "../store/print-table.ts";
@@ -19,8 +17,6 @@ export const SYNCER_OPTION: OptionSpec = {
 
 /** bulrushctl clients */
 export const clients: Command = {
-  name: "clients",
-  summary: "Show who is connected to Typha, and where each client stands",
   usage: ["clients [--admin URL]... [--syncer TYPE] [-o FORMAT]"],
   description: [
     "Lists the streams of one or more Typhas by node: program, since when, what the stream began with (deltas: it went on; buckets: what differed; snapshot: everything), the sequence that the client has been sent and the one that it reported as in force, and how far behind it is. A node name that two live clients use is marked with an exclamation mark.",

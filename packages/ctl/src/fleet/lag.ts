@@ -1,5 +1,4 @@
-import type { Arguments } from "../cli/arguments.ts";
-import type { Command } from "../cli/command.ts";
+import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { usageError } from "../errors.ts";
 import { outputFormat, outputOption, printValue } from "../output/format.ts";
@@ -12,8 +11,6 @@ const FORMATS = ["text", "json", "yaml"] as const;
 
 /** bulrushctl lag */
 export const lag: Command = {
-  name: "lag",
-  summary: "Show how long changes take to be in force, and who is behind",
   usage: ["lag [--admin URL]... [--syncer TYPE] [--over MS] [-o FORMAT]"],
   description: [
     "Shows for each Typha and stream how long the newest changes took from the datastore to being in force at the clients (median, 90th, 99th percentile, longest), and then the clients that are behind, the furthest first: by how many sequences that are not in force there, and how old the oldest change is that the client's socket does not have.",

@@ -2,8 +2,7 @@ import { sleep, systemClock } from "@bulrush/base";
 import { plainValue, type Update } from "@bulrush/model";
 import { hashValue } from "@bulrush/proto";
 import type { ClientsView, CompareAnswer, ComparedKV, CompareQuestion, NodesView } from "@bulrush/typha";
-import type { Arguments } from "../cli/arguments.ts";
-import type { Command } from "../cli/command.ts";
+import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { usageError } from "../errors.ts";
 import { FILE_OPTION, readManifestsAloud } from "../input/manifests.ts";
@@ -34,8 +33,6 @@ const STORE_METADATA: ReadonlySet<string> = new Set([
 
 /** bulrushctl wait -f PATH */
 export const wait: Command = {
-  name: "wait",
-  summary: "Wait until every node enforces the given manifests",
   usage: ["wait -f PATH [--admin URL]... [--nodes N1,N2] [--timeout SECS]"],
   description: [
     "Returns when every Typha has the manifests, every Node that should run an agent has a connected one, and every agent has applied the manifests and reports no protection problem. On timeout, exits with 1 and names the nodes, problems and remedies.",

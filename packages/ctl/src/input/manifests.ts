@@ -1,7 +1,7 @@
 import { loadManifests } from "@bulrush/datastore";
 import { convertResources, formatProblem, type ManifestResource, type Problem } from "@bulrush/convert";
 import type { Update } from "@bulrush/model";
-import type { OptionSpec } from "../cli/option.ts";
+import type { OptionSpec } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 
 export const FILE_OPTION: OptionSpec = {

@@ -2,9 +2,8 @@ import { systemClock } from "@bulrush/base";
 import { datastoreConfigFromEnvironment, felixSyncer, openDatastore } from "@bulrush/datastore";
 import type { ManifestResource, Problem } from "@bulrush/convert";
 import type { Update } from "@bulrush/model";
-import type { Arguments } from "../cli/arguments.ts";
+import type { Arguments, OptionSpec } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
-import type { OptionSpec } from "../cli/option.ts";
 import { inputError, usageError } from "../errors.ts";
 import { FILE_OPTION, readManifestsOf, reportProblems } from "./manifests.ts";
 
@@ -22,7 +21,7 @@ const TIME_LIMIT_MS = 600_000;
 
 /** -f PATH (several, together) or --live. */
 export const WORLD_OPTIONS: readonly OptionSpec[] = [
-  { ...FILE_OPTION, multiple: true, doc: `${FILE_OPTION.doc} May be given several times.` },
+  { ...FILE_OPTION, doc: `${FILE_OPTION.doc} May be given several times.` },
   { name: "live", doc: "Instead of manifests: what the datastore of the environment holds now." },
 ];
 

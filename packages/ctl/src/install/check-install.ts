@@ -1,7 +1,6 @@
 import { loadKubeConfig } from "@bulrush/datastore";
 import { AppsV1Api } from "@kubernetes/client-node";
-import type { Arguments } from "../cli/arguments.ts";
-import type { Command } from "../cli/command.ts";
+import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { inputError } from "../errors.ts";
 import { readDaemonSetState } from "./daemon-set-state.ts";
@@ -11,8 +10,6 @@ const DEFAULT_TIMEOUT_SECONDS = 120;
 
 /** bulrushctl check-install */
 export const checkInstall: Command = {
-  name: "check-install",
-  summary: "Check that Typha and the agent on every node are ready",
   usage: ["check-install [-n NAMESPACE] [--timeout SECS]"],
   description: [
     "Waits until a Typha replica is ready and every selected node has an up-to-date, ready agent. An agent is ready only while it protects all pods on its node. On timeout, names the other nodes and exits with 1. `helm test` runs this command.",

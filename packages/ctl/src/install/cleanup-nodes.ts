@@ -10,8 +10,7 @@ import {
   type V1DaemonSet,
   type V1OwnerReference,
 } from "@kubernetes/client-node";
-import type { Arguments } from "../cli/arguments.ts";
-import type { Command } from "../cli/command.ts";
+import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { inputError } from "../errors.ts";
 import { readDaemonSetState } from "./daemon-set-state.ts";
@@ -21,8 +20,6 @@ const DEFAULT_TIMEOUT_SECONDS = 180;
 
 /** bulrushctl cleanup-nodes */
 export const cleanupNodes: Command = {
-  name: "cleanup-nodes",
-  summary: "Run bulrush-agent cleanup on every node after an uninstall",
   usage: ["cleanup-nodes -f FILE [--owner-job NAME] [--timeout SECS]"],
   description: [
     "Creates the DaemonSet in FILE, whose pods become ready when their node is clean, waits for them, and deletes it. Does not wait for unreachable nodes. Names the nodes that were not cleaned and exits with 1 if there are any. `helm uninstall` runs this command.",

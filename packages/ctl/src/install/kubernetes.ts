@@ -1,7 +1,7 @@
 import { messageOf, sleep, systemClock } from "@bulrush/base";
 import { datastoreConfigFromEnvironment, type KubernetesDatastoreConfig } from "@bulrush/datastore";
 import { ApiException } from "@kubernetes/client-node";
-import type { Arguments } from "../cli/arguments.ts";
+import type { Arguments } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { CtlError, inputError, usageError } from "../errors.ts";
 

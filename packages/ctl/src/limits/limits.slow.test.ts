@@ -61,8 +61,8 @@ test("limits gives what a server works out, for 10,000 inputs", async () => {
 });
 
 const bad: readonly [argv: readonly string[], message: RegExp][] = [
-  [["--typhas", "3"], /--nodes N is needed/],
-  [["--nodes", "3"], /--typhas T is needed/],
+  [["--typhas", "3"], /'--nodes <N>' not specified/],
+  [["--nodes", "3"], /'--typhas <T>' not specified/],
   [["--nodes", "3", "--typhas", "-1"], /--typhas -1 is not a whole number from 0/],
   [["--nodes", "1.5", "--typhas", "1"], /--nodes 1\.5 is not a whole number/],
   [["--nodes", "3", "--typhas", "1", "--lower", "0"], /--lower 0 is not a whole number from 1/],

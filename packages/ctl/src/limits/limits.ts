@@ -1,7 +1,6 @@
 import { type ForecastInputs, forecastLimit, type LimitBasis, type LimitForecast } from "@bulrush/typha";
 import { ADMIN_OPTIONS, adminClients } from "../fleet/admin-client.ts";
-import type { Arguments } from "../cli/arguments.ts";
-import type { Command } from "../cli/command.ts";
+import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { usageError } from "../errors.ts";
 import { outputFormat, outputOption, printValue } from "../output/format.ts";
@@ -11,8 +10,6 @@ const FORMATS = ["text", "json", "yaml"] as const;
 
 /** bulrushctl limits --nodes N --typhas T */
 export const limits: Command = {
-  name: "limits",
-  summary: "Work out Typha's connection limit for a cluster that is not there yet",
   usage: [
     "limits --nodes N --typhas T [--syncer-types S] [--lower L] [--upper U] [--connections C]",
     "limits --admin URL... [what is to be another than it is: --nodes N and so on]",

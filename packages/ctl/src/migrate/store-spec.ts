@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { isDeepStrictEqual } from "node:util";
 import { messageOf } from "@bulrush/base";
 import { type DatastoreConfig, datastoreConfigFromEnvironment } from "@bulrush/datastore";
-import type { Arguments } from "../cli/arguments.ts";
+import type { Arguments } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { inputError, usageError } from "../errors.ts";
 

@@ -62,7 +62,7 @@ test("watch says what is wrong with the connection, and gives up after the time-
 });
 
 const bad: readonly [argv: readonly string[], message: RegExp][] = [
-  [["--addr", "a:1"], /--syncer TYPE is needed/],
+  [["--addr", "a:1"], /'--syncer <TYPE>' not specified/],
   [["--syncer", "x", "--addr", "a:1"], /--syncer x is not one of felix, bgp/],
   [["--syncer", "felix", "--timeout", "0"], /--timeout 0 is not a number/],
 ];

@@ -2,8 +2,7 @@ import { hostname } from "node:os";
 import { type CancelTimer, messageOf, systemClock } from "@bulrush/base";
 import { SYNC_PORT, SYNCER_TYPES, type SyncerType } from "@bulrush/proto";
 import { addressServers, createSyncClient, type SyncClientState, tlsFromParameters } from "@bulrush/sync-client";
-import type { Arguments } from "../cli/arguments.ts";
-import type { Command } from "../cli/command.ts";
+import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { inputError, usageError } from "../errors.ts";
 import { formatJson } from "../output/json.ts";
@@ -14,8 +13,6 @@ const FORMATS = ["ndjson"] as const;
 
 /** bulrushctl watch --syncer TYPE */
 export const watch: Command = {
-  name: "watch",
-  summary: "Follow one of Typha's streams",
   usage: ["watch --syncer TYPE [--addr HOST:PORT] [--once] [--timeout SECS]"],
   description: [
     'Follows a stream as its clients do, over reconnects and from one Typha to another, and prints a line of JSON for each change: {"type":"new|updated|deleted","key","value","revision"}, and {"type":"status","status"} for the status after the changes before it. A change is printed once, whatever happens to the connection.',

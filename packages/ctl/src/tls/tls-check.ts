@@ -10,8 +10,7 @@ import {
   tlsFromParameters,
   type TLSParameters,
 } from "@bulrush/sync-client";
-import type { Arguments } from "../cli/arguments.ts";
-import type { Command } from "../cli/command.ts";
+import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { usageError } from "../errors.ts";
 import { outputFormat, outputOption, printItems } from "../output/format.ts";
@@ -21,8 +20,6 @@ const FORMATS = ["text", "json", "ndjson", "yaml"] as const;
 
 /** bulrushctl tls-check */
 export const tlsCheck: Command = {
-  name: "tls-check",
-  summary: "Say what is wrong with the certificates between agents and Typha",
   usage: ["tls-check [--addr HOST:PORT] [OPTIONS]"],
   description: [
     "Looks at the certificates of the client side (an agent's settings), of the server side (Typha's settings, if they are given), and of a running Typha (with --addr), and says of each rule whether it holds: on which side, for which certificate, until which date. With both sides' files it also checks each against the other's CA and name.",

@@ -1,7 +1,6 @@
 import type { TLSParameters } from "@bulrush/sync-client";
-import type { Arguments } from "../cli/arguments.ts";
+import type { Arguments, OptionSpec } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
-import type { OptionSpec } from "../cli/option.ts";
 
 /** What a client of Typha is set up with. */
 export const TLS_OPTIONS: readonly OptionSpec[] = [

@@ -92,7 +92,7 @@ test("with USE_POD_CIDR there is nothing to do", async () => {
 });
 
 const FAILURES: readonly (readonly [title: string, argv: readonly string[], code: number, err: RegExp])[] = [
-  ["no node is named", [], 2, /--node N is needed/],
+  ["no node is named", [], 2, /'--node <N>' not specified/],
   ["the node is not there", ["--node", "n2"], 1, /^error: There is no Node n2\n/],
   ["there are arguments", ["--node", "n1", "n2"], 2, /takes no arguments: n2/],
   ["the format is none", ["--node", "n1", "-o", "xml"], 2, /Unknown output format/],

@@ -1,8 +1,7 @@
 import { systemClock } from "@bulrush/base";
 import { datastoreConfigFromEnvironment } from "@bulrush/datastore";
 import { reconcileTunnelAddresses, type TunnelAddressResult } from "@bulrush/ipam";
-import type { Arguments } from "../cli/arguments.ts";
-import type { Command } from "../cli/command.ts";
+import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { usageError } from "../errors.ts";
 import { outputFormat, outputOption, printValue } from "../output/format.ts";
@@ -14,8 +13,6 @@ const FORMATS = ["text", "json", "yaml"] as const;
 
 /** bulrushctl tunnel-addresses --node N */
 export const tunnelAddresses: Command = {
-  name: "tunnel-addresses",
-  summary: "Give a node the addresses of its tunnel devices, out of the pools",
   usage: ["tunnel-addresses --node N [--dry-run] [-o FORMAT]"],
   description: [
     "A node with WireGuard, IPIP or VXLAN has an address on each of those devices, taken out of the pools that allow it: not disabled, allowedUses with Tunnel (or empty), a nodeSelector that matches, and a mode of Always or CrossSubnet (for WireGuard, a public key on the node). This assigns what is missing, moves what is in the wrong pool, takes back what no pool asks for, and leaves alone the addresses of others; then it writes the node, once.",

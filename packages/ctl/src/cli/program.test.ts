@@ -1,13 +1,20 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { parseArguments } from "./arguments.ts";
-import type { OptionSpec } from "./option.ts";
+import type { Arguments, OptionSpec } from "./command.ts";
+import { parseCommandLine } from "./program.ts";
 
 const SPECS: readonly OptionSpec[] = [
   { name: "file", short: "f", value: "PATH", doc: "" },
   { name: "labels", value: "L", doc: "", multiple: true },
-  { name: "stream", doc: "" },
+  { name: "stream", short: "s", doc: "" },
 ];
+
+async function parse(argv: readonly string[]): Promise<Arguments> {
+  const command = { usage: [], description: [], examples: [], options: SPECS, run: async () => 0 };
+  const result = await parseCommandLine(["run", ...argv], [{ name: "run", summary: "", load: async () => command }]);
+  assert.ok("args" in result);
+  return result.args;
+}
 
 const rows: readonly [
   title: string,
@@ -22,6 +29,8 @@ const rows: readonly [
   ["an equals sign", ["--file=a=b"], "a=b", [], false, []],
   ["short options", ["-f", "x"], "x", [], false, []],
   ["a short option with its value attached", ["-fx"], "x", [], false, []],
+  ["a short option with an equals sign", ["-f=x"], "x", [], false, []],
+  ["combined short options", ["-sf", "x"], "x", [], true, []],
   ["standard input", ["-f", "-", "-"], "-", [], false, ["-"]],
   [
     "options between positionals",
@@ -37,8 +46,8 @@ const rows: readonly [
   ["an empty value", ["--file="], "", [], false, []],
 ];
 for (const [title, argv, file, labels, stream, rest] of rows) {
-  test(`parseArguments() reads ${title}`, () => {
-    const args = parseArguments(argv, SPECS);
+  test(`parses ${title}`, async () => {
+    const args = await parse(argv);
     assert.deepEqual(
       [args.get("file"), args.all("labels"), args.has("stream"), args.positionals],
       [file, labels, stream, rest],
@@ -46,22 +55,17 @@ for (const [title, argv, file, labels, stream, rest] of rows) {
   });
 }
 
-const bad: readonly [argv: string[], message: RegExp][] = [
-  [["--flie", "x"], /^Unknown option --flie; did you mean --file\?$/],
-  [["-x"], /^Unknown option -x$/],
-  [["--file"], /^--file needs a value: PATH$/],
-  [["-f"], /^-f needs a value: PATH$/],
-  [["--stream=yes"], /^--stream takes no value$/],
+const invalid: readonly [argv: string[], message: RegExp][] = [
+  [["--flie", "x"], /unknown option '--flie'.*Did you mean --file/s],
+  [["-x"], /unknown option '-x'/],
+  [["--file"], /--file <PATH>' argument missing/],
+  [["--stream=yes"], /unknown option '--stream=yes'/],
 ];
-for (const [argv, message] of bad) {
-  test(`parseArguments() refuses ${argv.join(" ")}`, () => {
-    assert.throws(() => parseArguments(argv, SPECS), { code: "CTL_USAGE", message });
-  });
+for (const [argv, message] of invalid) {
+  test(`rejects ${argv.join(" ")}`, () => assert.rejects(parse(argv), { code: "CTL_USAGE", message }));
 }
 
-test("need() names the option that is missing", () => {
-  assert.throws(() => parseArguments([], SPECS).need("file"), {
-    code: "CTL_USAGE",
-    message: "-f, --file PATH is needed",
-  });
+test("names a missing required option", async () => {
+  const args = await parse([]);
+  assert.throws(() => args.need("file"), { code: "CTL_USAGE", message: /'-f, --file <PATH>' not specified/ });
 });
