@@ -9,8 +9,9 @@ const STEPS: readonly (readonly [string, readonly string[]])[] = [
   ["types", [bin("tsc"), "-b"]],
   ["lint", [bin("oxlint"), "--type-aware"]],
   ["format", [bin("biome"), "format", "."]],
-  ["layers", [bin("node"), "--conditions=bulrush-source", "scripts/check-layers.ts"]],
+  ["imports", [bin("depcruise"), "packages", "proto", "e2e", "scripts"]],
   ["unused code", [bin("knip"), "--no-progress"]],
+  ["code used only by tests", [bin("knip"), "--no-progress", "--production", "--include", "files,exports,types"]],
 ];
 
 let failures = 0;

@@ -1,0 +1,82 @@
+/** Import rules, checked by `npm run check`. They cover static, dynamic, relative and type-only imports. */
+import { readFileSync } from "node:fs";
+
+/** Packages from the lowest layer to the highest. A package imports only from lower layers. */
+const LAYERS = [
+  ["base", "ip"],
+  ["config", "netlink", "selector"],
+  ["model", "nftables", "service"],
+  ["convert", "kube", "proto"],
+  ["calc", "datastore", "sync-client"],
+  ["dataplane", "explain", "ipam", "typha"],
+  ["agent", "console", "ctl"],
+];
+
+/** Folders of `src` from the lowest to the highest, for packages that have layers of their own. */
+const FOLDER_LAYERS = {
+  dataplane: [["api"], ["kernel"], ["features"], ["loop"], ["worker"]],
+  datastore: [["api"], ["manifest", "syncer"], ["drivers"]],
+  typha: [["cache"], ["server"], ["pipeline"], ["rebalance"], ["admin"]],
+};
+
+/** Code without I/O. `.oxlintrc.json` bans clocks, timers and randomness in the same folders. */
+const PURE = JSON.parse(readFileSync(new URL(".oxlintrc.json", import.meta.url), "utf8"))
+  .overrides.find(({ rules }) => Array.isArray(rules["no-restricted-globals"]))
+  .files.map((glob) => `^${glob.replace("**", "")}`);
+
+const TEST_CODE = ["\\.test\\.tsx?$", "/testing/", "/bench/", "^packages/testkit/", "^e2e/", "^scripts/"];
+const WORKSPACE = "^(packages/[^/]+|proto|e2e)/";
+
+const packagePath = (name) => (name === "proto" ? "^proto/" : `^packages/${name}/`);
+
+/** Returns one rule per member of `layers`, which forbids imports from its own layer and from higher ones. */
+function layerRules(name, layers, pathOf) {
+  return layers.flatMap((layer, index) =>
+    layer.map((member) => ({
+      name,
+      from: { path: pathOf(member), pathNot: TEST_CODE },
+      to: { path: layers.slice(index).flat().map(pathOf), pathNot: pathOf(member) },
+    })),
+  );
+}
+
+const rules = [
+  ...layerRules("package-layers", LAYERS, packagePath),
+  ...Object.entries(FOLDER_LAYERS).flatMap(([name, layers]) =>
+    layerRules("folder-layers", layers, (folder) => `${packagePath(name)}src/${folder}/`),
+  ),
+  {
+    name: "package-without-layer",
+    from: {},
+    to: { path: "^packages/", pathNot: [...LAYERS.flat().map(packagePath), ...TEST_CODE] },
+  },
+  {
+    name: "relative-import-across-packages",
+    from: { path: WORKSPACE },
+    to: { path: WORKSPACE, pathNot: "^$1/", dependencyTypes: ["local"] },
+  },
+  { name: "test-code-in-production", from: { pathNot: TEST_CODE }, to: { path: TEST_CODE } },
+  {
+    name: "io-in-pure-code",
+    from: { path: PURE, pathNot: TEST_CODE },
+    to: { dependencyTypes: ["core"], pathNot: "^crypto$" },
+  },
+  { name: "file-cycle", from: {}, to: { circular: true } },
+  // pnpm links only declared dependencies, so this also finds undeclared ones.
+  { name: "unresolved-import", from: {}, to: { couldNotResolve: true } },
+];
+
+export default {
+  forbidden: rules.map((rule) => ({ ...rule, severity: "error" })),
+  options: {
+    parser: "tsc",
+    tsPreCompilationDeps: true,
+    skipAnalysisNotInRules: true,
+    doNotFollow: { path: "node_modules" },
+    exclude: { path: "^(packages/[^/]+|proto|e2e)/(dist|testdata)/" },
+    enhancedResolveOptions: {
+      exportsFields: ["exports"],
+      conditionNames: ["bulrush-source", "import", "node", "default"],
+    },
+  },
+};
