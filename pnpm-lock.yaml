@@ -22,6 +22,9 @@ importers:
       '@bulrush/e2e':
         specifier: workspace:*
         version: link:e2e
+      '@bulrush/testkit':
+        specifier: workspace:*
+        version: link:packages/testkit
       '@bulrush/typha':
         specifier: workspace:*
         version: link:packages/typha
@@ -143,6 +146,10 @@ importers:
       yaml:
         specifier: 2.9.1
         version: 2.9.1
+    devDependencies:
+      '@bulrush/testkit':
+        specifier: workspace:*
+        version: link:../packages/testkit
 
   packages/agent:
     dependencies:
@@ -191,6 +198,10 @@ importers:
       '@bulrush/sync-client':
         specifier: workspace:*
         version: link:../sync-client
+    devDependencies:
+      '@bulrush/testkit':
+        specifier: workspace:*
+        version: link:../testkit
 
   packages/base:
     dependencies:
@@ -260,6 +271,10 @@ importers:
       preact:
         specifier: 11.2.0
         version: 11.2.0
+    devDependencies:
+      '@bulrush/testkit':
+        specifier: workspace:*
+        version: link:../testkit
 
   packages/convert:
     dependencies:
@@ -335,6 +350,10 @@ importers:
       commander:
         specifier: 15.1.0
         version: 15.1.0
+    devDependencies:
+      '@bulrush/testkit':
+        specifier: workspace:*
+        version: link:../testkit
 
   packages/dataplane:
     dependencies:
@@ -359,6 +378,10 @@ importers:
       '@bulrush/proto':
         specifier: workspace:*
         version: link:../../proto
+    devDependencies:
+      '@bulrush/testkit':
+        specifier: workspace:*
+        version: link:../testkit
 
   packages/datastore:
     dependencies:
@@ -395,6 +418,10 @@ importers:
       yaml:
         specifier: 2.9.1
         version: 2.9.1
+    devDependencies:
+      '@bulrush/testkit':
+        specifier: workspace:*
+        version: link:../testkit
 
   packages/explain:
     dependencies:
@@ -487,6 +514,10 @@ importers:
       koffi:
         specifier: 3.3.4
         version: 3.3.4
+    devDependencies:
+      '@bulrush/testkit':
+        specifier: workspace:*
+        version: link:../testkit
 
   packages/nftables:
     dependencies:
@@ -499,6 +530,10 @@ importers:
       '@bulrush/netlink':
         specifier: workspace:*
         version: link:../netlink
+    devDependencies:
+      '@bulrush/testkit':
+        specifier: workspace:*
+        version: link:../testkit
 
   packages/selector:
     dependencies:
@@ -523,6 +558,10 @@ importers:
       prom-client:
         specifier: 15.1.3
         version: 15.1.3
+    devDependencies:
+      '@bulrush/testkit':
+        specifier: workspace:*
+        version: link:../testkit
 
   packages/sync-client:
     dependencies:
@@ -545,9 +584,18 @@ importers:
         specifier: 8.23.0
         version: 8.23.0
     devDependencies:
+      '@bulrush/testkit':
+        specifier: workspace:*
+        version: link:../testkit
       '@types/ws':
         specifier: 8.18.2
         version: 8.18.2
+
+  packages/testkit:
+    dependencies:
+      '@bulrush/base':
+        specifier: workspace:*
+        version: link:../base
 
   packages/typha:
     dependencies:
@@ -594,6 +642,9 @@ importers:
         specifier: 8.23.0
         version: 8.23.0
     devDependencies:
+      '@bulrush/testkit':
+        specifier: workspace:*
+        version: link:../testkit
       '@types/ws':
         specifier: 8.18.2
         version: 8.18.2
@@ -612,6 +663,10 @@ importers:
       valibot:
         specifier: 1.6.0
         version: 1.6.0(typescript@7.0.2)
+    devDependencies:
+      '@bulrush/testkit':
+        specifier: workspace:*
+        version: link:../packages/testkit
 
 packages:
 

@@ -1,34 +1,29 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { skipWithoutNamespaces } from "../packages/netlink/src/testing/kernel-tests.ts";
 
 const IMPORTS = `
 import { spawn, spawnSync } from "node:child_process";
 import { test } from "node:test";
-import { kernelTests } from "${import.meta.resolve("../packages/netlink/src/testing/kernel-tests.ts")}";
+import { kernelTests } from "${import.meta.resolve("../packages/testkit/src/namespaces.ts")}";
+import { skipWithoutNamespaces, tempDirectory } from "@bulrush/testkit";
 `;
 
 /** Runs the test runner in a workspace whose only test file contains `source`. */
 function runFile(source: string, env: NodeJS.ProcessEnv = {}): { status: number | null; stdout: string } {
-  const cwd = mkdtempSync(join(tmpdir(), "bulrush-runner-"));
-  try {
-    mkdirSync(join(cwd, "scripts"));
-    writeFileSync(join(cwd, "scripts", "sample.test.ts"), IMPORTS + source);
-    const result = spawnSync(process.execPath, [join(import.meta.dirname, "test.ts")], {
-      cwd,
-      env: { ...process.env, NODE_TEST_CONTEXT: undefined, ...env },
-      encoding: "utf8",
-      timeout: 120_000,
-    });
-    assert.ifError(result.error);
-    return result;
-  } finally {
-    rmSync(cwd, { recursive: true });
-  }
+  const cwd = tempDirectory();
+  mkdirSync(join(cwd, "scripts"));
+  writeFileSync(join(cwd, "scripts", "sample.test.ts"), IMPORTS + source);
+  const result = spawnSync(process.execPath, [join(import.meta.dirname, "test.ts")], {
+    cwd,
+    env: { ...process.env, NODE_TEST_CONTEXT: undefined, ...env },
+    encoding: "utf8",
+    timeout: 120_000,
+  });
+  assert.ifError(result.error);
+  return result;
 }
 
 for (const [name, source, message] of [

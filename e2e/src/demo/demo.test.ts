@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
-import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { cpSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, test } from "node:test";
+import { tempDirectory } from "@bulrush/testkit";
 import { skipWithoutKube } from "../harness/kube/binaries.ts";
 import { parseDemoArguments } from "./arguments.ts";
 import { checkSample, demo, demoWith, lastFlows, MAIN } from "./testing.ts";
@@ -35,7 +35,7 @@ for (const datastore of ["kubernetes", "etcdv3"]) {
   });
 
   test(`demo --datastore ${datastore} says in one line how to get the binaries where they are missing`, () => {
-    const cache = mkdtempSync(join(tmpdir(), "bulrush-demo-"));
+    const cache = tempDirectory();
     const { status, stderr } = demoWith({ XDG_CACHE_HOME: cache }, "--once", "--datastore", datastore);
     rmSync(cache, { recursive: true });
     assert.equal(status, 2);
@@ -44,7 +44,7 @@ for (const datastore of ["kubernetes", "etcdv3"]) {
 }
 
 test("demo takes a single file and says what it leaves aside and what it cannot read", () => {
-  const directory = mkdtempSync(join(tmpdir(), "bulrush-demo-"));
+  const directory = tempDirectory();
   const file = join(directory, "mine.yaml");
   const pod = (name: string, spec: string, status: string): string =>
     `apiVersion: v1\nkind: Pod\nmetadata: { name: ${name} }\nspec: { ${spec} }\nstatus: { ${status} }\n---\n`;
@@ -72,7 +72,7 @@ test("demo takes a single file and says what it leaves aside and what it cannot 
 });
 
 test("demo shows an edit with the time that it took, and ends with 0 when told to", async () => {
-  const directory = mkdtempSync(join(tmpdir(), "bulrush-demo-"));
+  const directory = tempDirectory();
   cpSync(SAMPLE, directory, { recursive: true });
   const child = spawn(process.execPath, ["--conditions=bulrush-source", MAIN, "-o", "json", "-f", directory]);
   let stderr = "";
@@ -94,7 +94,6 @@ test("demo shows an edit with the time that it took, and ends with 0 when told t
   const exited = new Promise<number | null>((resolve) => child.on("exit", resolve));
   after(() => {
     child.kill("SIGKILL");
-    rmSync(directory, { recursive: true });
   });
   await seen(/Edit a file/, 0);
   const url = /The console of this Typha: (\S+)/.exec(stderr)?.[1] ?? "";

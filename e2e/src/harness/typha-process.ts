@@ -1,10 +1,9 @@
 import assert from "node:assert/strict";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import type { SyncStatus } from "@bulrush/model";
 import type { SyncClient } from "@bulrush/sync-client";
-import { freePorts } from "./kube/free-ports.ts";
+import { freePorts, tempDirectory } from "@bulrush/testkit";
 import { createFelixClient } from "./lab/felix-client.ts";
 import { Program } from "./program.ts";
 
@@ -66,7 +65,7 @@ export class TyphaProcess {
 
   /** Resolves when it has been started; nothing is waited for. */
   static async start({ kubeconfig, env = {} }: TyphaProcessOptions): Promise<TyphaProcess> {
-    const directory = mkdtempSync(join(tmpdir(), "bulrush-typha-"));
+    const directory = tempDirectory();
     const [syncPort = 0, health = 0, metrics = 0, admin = 0] = await freePorts(4);
     const program = Program.start({
       name: "bulrush-typha",

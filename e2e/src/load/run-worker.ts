@@ -1,7 +1,7 @@
 import { crc32 } from "node:zlib";
 import { messageOf, type Random, seededRandom } from "@bulrush/base";
-import { testRandom } from "@bulrush/base/testing";
 import { tlsFromParameters } from "@bulrush/sync-client";
+import { testRandom } from "@bulrush/testkit";
 import type { FromWorker, ToWorker } from "./load-messages.ts";
 import type { LoadPlan } from "./load-plan.ts";
 import { LoadWorker } from "./load-worker.ts";

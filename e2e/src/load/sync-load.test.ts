@@ -1,11 +1,10 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { must } from "@bulrush/base";
-import { freePorts } from "../harness/kube/free-ports.ts";
+import { freePorts, tempDirectory } from "@bulrush/testkit";
 import { Program } from "../harness/program.ts";
 import { readArguments } from "./load-arguments.ts";
 import { formatFigures, type LoadFigures } from "./load-figures.ts";
@@ -29,7 +28,7 @@ function writeSet(index: number, version: number): void {
 }
 
 before(async () => {
-  directory = mkdtempSync(join(tmpdir(), "bulrush-load-"));
+  directory = tempDirectory();
   const [port = 0, adminPort = 0] = await freePorts(2);
   server = `127.0.0.1:${port}`;
   for (let i = 0; i < SETS; i++) writeSet(i, 0);
@@ -48,7 +47,6 @@ before(async () => {
 });
 after(async () => {
   await typha?.stop("SIGKILL");
-  rmSync(directory, { recursive: true });
 });
 
 /** Runs until `isEnough` holds, while things change. */

@@ -1,6 +1,5 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { tempDirectory } from "@bulrush/testkit";
 import { SetFiles } from "../harness/fleet/set-files.ts";
 import { TcpGate } from "../harness/fleet/tcp-gate.ts";
 import { TyphaProcesses } from "../harness/fleet/typha-processes.ts";
@@ -31,7 +30,7 @@ export const rollingRestart: Scenario = {
     new LabNetwork();
     const clients = quick ? 12 : 300;
     const keys = quick ? 6000 : 50_000;
-    const workDir = mkdtempSync(join(tmpdir(), "bulrush-rolling-"));
+    const workDir = tempDirectory();
     // On a busy machine it may take minutes until a process of fifty clients has its turn.
     const typhas = await TyphaProcesses.create(workDir, join(workDir, "manifests"), {
       TYPHA_SERVERHANDSHAKETIMEOUTSECS: "300",
@@ -106,7 +105,6 @@ export const rollingRestart: Scenario = {
       await Promise.all(workers.map((worker) => worker.stop()));
       await typhas.stopAll();
       for (const gate of gates) gate.close();
-      rmSync(workDir, { recursive: true });
     }
   },
 };

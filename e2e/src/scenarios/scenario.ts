@@ -1,4 +1,4 @@
-import { skipWithoutNamespaces } from "@bulrush/netlink/testing";
+import { skipWithoutNamespaces } from "@bulrush/testkit";
 import { skipWithoutKube } from "../harness/kube/binaries.ts";
 import type { Network } from "../harness/real-cluster/install.ts";
 

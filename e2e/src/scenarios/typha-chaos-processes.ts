@@ -1,9 +1,7 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { must, seededRandom, systemClock } from "@bulrush/base";
-import { testRandom } from "@bulrush/base/testing";
 import { tlsFromParameters } from "@bulrush/sync-client";
+import { tempDirectory, testRandom } from "@bulrush/testkit";
 import { FleetClient } from "../harness/fleet/fleet-client.ts";
 import { EtcdSets, writeMany } from "../harness/fleet/etcd-sets.ts";
 import { SetModel } from "../harness/fleet/set-model.ts";
@@ -64,7 +62,7 @@ export const typhaChaosProcesses: Scenario = {
   async run({ quick, seed, steps = quick ? 2 : 60, progress }) {
     // A new namespace has no loopback device that is up.
     new LabNetwork();
-    const workDir = mkdtempSync(join(tmpdir(), "bulrush-chaos-"));
+    const workDir = tempDirectory();
     const random = seededRandom(seed);
     const pick = <T>(items: readonly T[]): T => items[Math.floor(random() * items.length)] as T;
     const clock = systemClock({ keepAlive: true });
@@ -237,7 +235,6 @@ export const typhaChaosProcesses: Scenario = {
       await typhas.stopAll();
       for (const proxy of proxies) proxy.stop();
       await store.stop();
-      rmSync(workDir, { recursive: true });
     }
   },
 };

@@ -1,5 +1,5 @@
 import { seededRandom, systemClock } from "@bulrush/base";
-import { testRandom } from "@bulrush/base/testing";
+import { testRandom } from "@bulrush/testkit";
 import { BAD_WAYS } from "../harness/fleet/bad-peer.ts";
 import { MemoryStore } from "../harness/fleet/memory-store.ts";
 import { SetModel } from "../harness/fleet/set-model.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { skipWithoutNamespaces } from "@bulrush/netlink/testing";
+import { skipWithoutNamespaces } from "@bulrush/testkit";
 import { checkSample, demo, lastFlows } from "../demo/testing.ts";
 
 test("Typha and two agents enforce the sample policies on real packets", { skip: skipWithoutNamespaces() }, () => {

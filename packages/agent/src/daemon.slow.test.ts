@@ -1,14 +1,13 @@
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
-import { after, test } from "node:test";
+import { test } from "node:test";
+import { tempDirectory } from "@bulrush/testkit";
 
 const BIN = join(import.meta.dirname, "../bin/bulrush-agent.ts");
-const directory = mkdtempSync(join(tmpdir(), "bulrush-agent-"));
-after(() => rmSync(directory, { recursive: true }));
+const directory = tempDirectory();
 
 type Line = Readonly<Record<string, unknown>>;
 

@@ -1,15 +1,14 @@
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdtempSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { after, test } from "node:test";
+import { test } from "node:test";
 import type { Update } from "@bulrush/model";
 import type { ToDataplane } from "@bulrush/proto";
+import { tempDirectory, waitFor } from "@bulrush/testkit";
 import { EXIT_RESTART } from "./agent.ts";
 import { type AgentRig, agentRig, readyFlag, setting, update } from "./testing/agent-rig.ts";
 
-const root = mkdtempSync(join(tmpdir(), "bulrush-held-"));
-after(() => rmSync(root, { recursive: true }));
+const root = tempDirectory();
 
 const fresh = (): string => mkdtempSync(join(root, "d"));
 
@@ -60,15 +59,6 @@ async function startOn(directory: string, hasRules: boolean): Promise<AgentRig> 
   return rig;
 }
 
-/** Waits, without moving time, for what does not wait for it: files are read and written meanwhile. */
-async function until(condition: () => boolean): Promise<void> {
-  const deadlineMs = performance.now() + 60_000;
-  while (!condition()) {
-    assert.ok(performance.now() < deadlineMs, `What was waited for did not come: ${condition.toString()}`);
-    await new Promise((resolve) => setImmediate(resolve));
-  }
-}
-
 const workloads = (messages: readonly ToDataplane[]): string[] =>
   messages.flatMap((message) => {
     if (message.msg === "WorkloadEndpointUpdate") return [`+${message.id.workload}`];
@@ -80,7 +70,7 @@ test("a host without rules has those that were saved before any source is there,
   const directory = fresh();
   await saved(directory, pod("a"), pod("b", "10.0.0.2"));
   const rig = await startOn(directory, false);
-  await until(() => rig.dataplane.sent.some(({ msg }) => msg === "InSync"));
+  await waitFor(() => rig.dataplane.sent.some(({ msg }) => msg === "InSync"));
   assert.deepEqual(workloads(rig.dataplane.sent), ["+shop/a", "+shop/b"]);
   assert.match(graphRow(rig), /NOT READY +enforcing what was saved at 1970-\S+, no Typha, trying again/);
   assert.equal(rig.held?.updates.length, 3);
@@ -91,7 +81,7 @@ test("later differences are applied, and nothing else is told again", async () =
   const directory = fresh();
   await saved(directory, pod("a"), pod("b", "10.0.0.2"));
   const rig = await startOn(directory, false);
-  await until(() => rig.dataplane.sent.some(({ msg }) => msg === "InSync"));
+  await waitFor(() => rig.dataplane.sent.some(({ msg }) => msg === "InSync"));
   rig.dataplane.sent.length = 0;
   await rig.sync([gone(pod("a")), pod("c", "10.0.0.3")]);
   await rig.clock.advance(100);
@@ -99,7 +89,7 @@ test("later differences are applied, and nothing else is told again", async () =
   assert.match(graphRow(rig), / ready +in-sync/);
   await rig.agent.stop();
   const third = await startOn(directory, false);
-  await until(() => third.dataplane.sent.some(({ msg }) => msg === "InSync"));
+  await waitFor(() => third.dataplane.sent.some(({ msg }) => msg === "InSync"));
   assert.deepEqual(workloads(third.dataplane.sent), ["+shop/b", "+shop/c"]);
   await third.agent.stop();
 });
@@ -111,13 +101,13 @@ test("a host that has rules waits for its source, for ten seconds", async () => 
   await waits.clock.advance(9_900);
   assert.deepEqual(waits.dataplane.starts, []);
   await waits.clock.advance(200);
-  await until(() => waits.dataplane.sent.some(({ msg }) => msg === "InSync"));
+  await waitFor(() => waits.dataplane.sent.some(({ msg }) => msg === "InSync"));
   assert.deepEqual(workloads(waits.dataplane.sent), ["+shop/a"]);
   await waits.agent.stop();
 
   const meets = await startOn(directory, true);
   await meets.sync([gone(pod("a")), pod("b")]);
-  await until(() => meets.dataplane.sent.some(({ msg }) => msg === "InSync"));
+  await waitFor(() => meets.dataplane.sent.some(({ msg }) => msg === "InSync"));
   assert.deepEqual(workloads(meets.dataplane.sent), ["+shop/b"]);
   await meets.clock.advance(20_000);
   assert.equal(meets.dataplane.starts.length, 1);
@@ -136,8 +126,8 @@ test("settings of the graph make another graph out of what is saved", async () =
   await rig.source.onUpdates([setting("RouteSource", "WorkloadIPs"), gone(pod("a"))]);
   await rig.clock.advance(100);
   rig.dataplane.sent.length = 0;
-  await until(() => rig.dataplane.starts.length === 2);
-  await until(() => rig.dataplane.sent.some(({ msg }) => msg === "InSync"));
+  await waitFor(() => rig.dataplane.starts.length === 2);
+  await waitFor(() => rig.dataplane.sent.some(({ msg }) => msg === "InSync"));
   assert.deepEqual(workloads(rig.dataplane.sent), ["+shop/b"]);
   assert.deepEqual(rig.requests, []);
   assert.deepEqual(rig.dataplane.marks, [3]);
@@ -163,13 +153,13 @@ for (const [title, others] of [
     const changed = [setting("WorkloadSourceSpoofing", "Any"), ...others];
     await rig.source.onUpdates(changed);
     await rig.clock.advance(100);
-    await until(() => rig.requests.length > 0);
+    await waitFor(() => rig.requests.length > 0);
     assert.equal(rig.requests[0]?.exitCode, EXIT_RESTART);
     await rig.agent.stop();
 
     const next = await startOn(directory, true);
     await next.sync([...contents, ...changed]);
-    await until(() => next.dataplane.sent.some(({ msg }) => msg === "InSync"));
+    await waitFor(() => next.dataplane.sent.some(({ msg }) => msg === "InSync"));
     assert.deepEqual([workloads(next.dataplane.sent), next.requests], [["+shop/a"], []]);
     await next.agent.stop();
   });
@@ -182,7 +172,7 @@ test("where the state cannot be saved, settings of the graph end the agent with 
   await rig.sync([readyFlag(), pod("a")]);
   await rig.source.onUpdates([setting("RouteSource", "WorkloadIPs")]);
   await rig.clock.advance(100);
-  await until(() => rig.requests.length > 0);
+  await waitFor(() => rig.requests.length > 0);
   assert.deepEqual(rig.requests, [{ reason: "config changed", exitCode: EXIT_RESTART }]);
   await rig.agent.stop();
 });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Backoff, BoundedQueue, CodedError, hasCode, ManualClock, must, sleep } from "./index.ts";
+import { Backoff, BoundedQueue, CodedError, hasCode, must } from "./index.ts";
 
 test("must() returns what is there and throws on what is not", () => {
   assert.equal(must(0, "zero"), 0);
@@ -34,29 +34,6 @@ test("BoundedQueue keeps order, holds its bound and wakes waiters", async () => 
   assert.ok(space);
   assert.equal(queue.shift(), 2);
   assert.equal(queue.shift(), undefined);
-});
-
-test("ManualClock fires timers in order of due time, nested ones too", async () => {
-  const clock = new ManualClock(1000);
-  const fired: string[] = [];
-  clock.after(20, () => fired.push("b"));
-  clock.after(10, () => {
-    fired.push("a");
-    clock.after(5, () => fired.push("nested"));
-  });
-  clock.after(10, () => fired.push("cancelled"))();
-  await clock.advance(20);
-  assert.deepEqual(fired, ["a", "nested", "b"]);
-  assert.equal(clock.nowMs(), 1020);
-});
-
-test("sleep() rejects with the reason of an abort", async () => {
-  const clock = new ManualClock();
-  const controller = new AbortController();
-  const waiting = sleep(clock, 1000, controller.signal);
-  controller.abort(new Error("stopped"));
-  await assert.rejects(waiting, /stopped/);
-  assert.equal(clock.pending, 0);
 });
 
 test("hasCode() looks at the code, not at the class", () => {

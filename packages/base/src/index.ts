@@ -5,7 +5,6 @@ export { type CancelTimer, type Clock, sleep, systemClock } from "./clock.ts";
 export { CodedError, type CodedErrorOptions, hasCode, messageOf } from "./coded-error.ts";
 export { compareStrings } from "./compare.ts";
 export { parseDurationNs } from "./duration.ts";
-export { ManualClock } from "./manual-clock.ts";
 export { nearestName } from "./nearest-name.ts";
 export { RecentCache } from "./recent-cache.ts";
 export { printable } from "./printable.ts";

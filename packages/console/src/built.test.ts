@@ -1,15 +1,14 @@
 import assert from "node:assert/strict";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { after, test } from "node:test";
+import { test } from "node:test";
 import { createContext, runInContext } from "node:vm";
 import { encodeMessage } from "@bulrush/proto";
+import { tempDirectory } from "@bulrush/testkit";
 import { buildConsole } from "../build/build-console.ts";
 import type { FromGraph } from "./graph/messages.ts";
 
-const directory = mkdtempSync(join(tmpdir(), "bulrush-console-"));
-after(() => rmSync(directory, { recursive: true }));
+const directory = tempDirectory();
 
 /** One frame of a snapshot after its length, as the admin API gives it. */
 function body(): Uint8Array<ArrayBuffer> {

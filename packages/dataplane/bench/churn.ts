@@ -1,4 +1,4 @@
-import { systemClock } from "@bulrush/base";
+import { seededRandom, systemClock } from "@bulrush/base";
 import { Transaction } from "@bulrush/nftables";
 import type { ToDataplane } from "@bulrush/proto";
 import { openHostKernel } from "../src/kernel/host-kernel.ts";
@@ -26,7 +26,7 @@ export async function churn({ print, quick }: BenchOptions): Promise<void> {
     settings: new Map([["Ipv6Support", "false"]]),
     kernel,
     clock: systemClock({ keepAlive: true }),
-    random: Math.random,
+    random: seededRandom(1),
     events: {
       onApplied: (sequence) => {
         const nowMs = performance.now();

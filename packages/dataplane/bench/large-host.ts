@@ -1,4 +1,4 @@
-import { systemClock } from "@bulrush/base";
+import { seededRandom, systemClock } from "@bulrush/base";
 import { Transaction } from "@bulrush/nftables";
 import type { ToDataplane } from "@bulrush/proto";
 import { openHostKernel } from "../src/kernel/host-kernel.ts";
@@ -62,7 +62,7 @@ class Host {
     settings: new Map(),
     kernel: this.#kernel,
     clock: systemClock({ keepAlive: true }),
-    random: Math.random,
+    random: seededRandom(1),
     events: {
       onApplied: () => this.#onApplied(),
       onStatus: ({ counters }) => {

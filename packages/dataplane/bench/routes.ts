@@ -1,7 +1,7 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { openRouteConnection, type RouteConnection } from "@bulrush/netlink";
+import { tempDirectory } from "@bulrush/testkit";
 import { Interfaces } from "../src/kernel/interfaces.ts";
 import type { RouteTarget } from "../src/features/routes/route-class.ts";
 import { RouteTable } from "../src/features/routes/route-table.ts";
@@ -30,7 +30,7 @@ export async function routes({ print, quick }: BenchOptions): Promise<void> {
   );
   const own = { added: [] as number[], compared: [] as number[], deleted: [] as number[] };
   const tool = { added: [] as number[], compared: [] as number[], deleted: [] as number[] };
-  const folder = mkdtempSync(join(tmpdir(), "bulrush-bench-"));
+  const folder = tempDirectory();
   const lines = (verb: string): string =>
     targets
       .map(({ destination }) => `route ${verb} ${destination} dev ${DEVICE} scope link proto 3 metric 1024`)

@@ -1,7 +1,6 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { systemClock } from "@bulrush/base";
+import { seededRandom, systemClock } from "@bulrush/base";
 import {
   encodeTransaction,
   formatRuleset,
@@ -13,6 +12,7 @@ import {
 } from "@bulrush/nftables";
 import { MessageWriter, NETLINK_NETFILTER, NetlinkSocket } from "@bulrush/netlink";
 import type { ToDataplane } from "@bulrush/proto";
+import { tempDirectory } from "@bulrush/testkit";
 import { parseDataplaneConfig } from "../src/config/parse-config.ts";
 import { openHostKernel } from "../src/kernel/host-kernel.ts";
 import { createDataplane } from "../src/loop/dataplane.ts";
@@ -162,19 +162,15 @@ export async function firstProgram({ print, quick }: BenchOptions): Promise<void
   }
   const tables = renderRuleset(messages, IPV4_ONLY);
   const text = tables.map((table) => formatRuleset(table)).join("\n");
-  const folder = mkdtempSync(join(tmpdir(), "bulrush-bench-"));
+  const folder = tempDirectory();
   const file = join(folder, "ruleset.nft");
   writeFileSync(file, text);
   const floors: number[] = [];
   const kernels: number[] = [];
-  try {
-    for (let i = 0; i < 3; i++) {
-      floors.push(runTool(`nft -f ${file}`).cpuMs);
-      for (const { family, name } of tables) runTool(`nft delete table ${family} ${name}`);
-      kernels.push(await kernelPart(tables));
-    }
-  } finally {
-    rmSync(folder, { recursive: true });
+  for (let i = 0; i < 3; i++) {
+    floors.push(runTool(`nft -f ${file}`).cpuMs);
+    for (const { family, name } of tables) runTool(`nft delete table ${family} ${name}`);
+    kernels.push(await kernelPart(tables));
   }
   const floor = median(floors);
   const row = (metric: string, list: readonly number[]): Row => ({
@@ -223,7 +219,7 @@ export async function oneChange({ print, quick }: BenchOptions): Promise<void> {
     settings: IPV4_ONLY,
     kernel,
     clock: systemClock({ keepAlive: true }),
-    random: Math.random,
+    random: seededRandom(1),
     events: { onApplied: () => onApplied(), onFatal: (error) => fail(error.message) },
   });
   let sequence = 0;

@@ -1,15 +1,14 @@
 import assert from "node:assert/strict";
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { after, test } from "node:test";
+import { test } from "node:test";
+import { tempDirectory } from "@bulrush/testkit";
 import { readApiConfig } from "./api-config.ts";
 import { datastoreConfigFromEnvironment } from "./config.ts";
 import { DatastoreError } from "./api/errors.ts";
 
 const FILE = "calicoctl.cfg";
-const directory = mkdtempSync(join(tmpdir(), "api-config-"));
-after(() => rmSync(directory, { recursive: true }));
+const directory = tempDirectory();
 
 function yaml(spec: string): string {
   const lines = spec.split("\n").map((line) => `  ${line}\n`);

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
-import { copyFileSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { copyFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { systemClock } from "@bulrush/base";
 import { type Converted, convertResources, formatProblem } from "@bulrush/convert";
 import { formatValue, type Policy, type Resource, type Update } from "@bulrush/model";
+import { tempDirectory } from "@bulrush/testkit";
 import { loadManifests } from "./manifest/load.ts";
 import { openDatastore } from "./open.ts";
 import { felixSyncer } from "./syncer/syncer.ts";
@@ -81,7 +81,7 @@ test("convertResources() names what could not be read, and where", async () => {
 });
 
 test("convertResources() gives what the felix syncer gives on the same directory", async () => {
-  const directory = mkdtempSync(join(tmpdir(), "bulrush-convert-"));
+  const directory = tempDirectory();
   copyFileSync(FIXTURE, join(directory, "all-kinds.yaml"));
   const clock = systemClock({ keepAlive: true });
   const driver = await openDatastore({ type: "file", directory }, { clock });
@@ -150,8 +150,7 @@ test("convertResources() and the file driver keep the first of two items with on
   const value = updates.find(({ key }) => key.type === "Resource" && key.kind === "Node")?.value as Resource;
   assert.deepEqual((value.spec as { orchRefs: unknown }).orchRefs, [{ nodeName: "n", orchestrator: "k8s" }]);
 
-  const directory = mkdtempSync(join(tmpdir(), "bulrush-twice-"));
-  t.after(() => rmSync(directory, { recursive: true }));
+  const directory = tempDirectory();
   writeFileSync(join(directory, "a.json"), JSON.stringify(node("v1")));
   writeFileSync(join(directory, "b.json"), JSON.stringify(node("projectcalico.org/v3")));
   const driver = await openDatastore({ type: "file", directory }, { clock: systemClock() });

@@ -2,10 +2,9 @@ import assert from "node:assert/strict";
 import { readlinkSync } from "node:fs";
 import { test } from "node:test";
 import { Worker } from "node:worker_threads";
+import { kernelTests, otherNamespace } from "@bulrush/testkit";
 import { withNetworkNamespace } from "./namespace.ts";
 import { openRouteConnection } from "./route/open-route-connection.ts";
-import { kernelTests } from "./testing/kernel-tests.ts";
-import { otherNamespace } from "./testing/other-namespace.ts";
 
 const OWN = "/proc/thread-self/ns/net";
 

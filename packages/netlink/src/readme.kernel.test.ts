@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { kernelTests, runReadme } from "./testing.ts";
+import { kernelTests, runReadme } from "@bulrush/testkit";
 import { openRouteConnection } from "./route/open-route-connection.ts";
 
 kernelTests(import.meta.filename, () => {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { kernelTests, runReadme } from "@bulrush/netlink/testing";
+import { kernelTests, runReadme } from "@bulrush/testkit";
 import { openNftConnection } from "./kernel/open-nft-connection.ts";
 
 kernelTests(import.meta.filename, () => {

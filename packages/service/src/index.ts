@@ -32,7 +32,6 @@ export { cleanFields } from "./log/fields.ts";
 export { LOG_LEVELS, type LogFields, type Logger, type LogLevel } from "./log/logger.ts";
 export { type LogSettings, openLog } from "./log/open-log.ts";
 export { LOG_SEVERITIES, logLevelOf, type LogSeverity } from "./log/severity.ts";
-export { memoryLogger, type LogRecord, type MemoryLogger } from "./log/memory-logger.ts";
 export { switchableLogger, type SwitchableLogger } from "./log/switchable-logger.ts";
 export type {
   BucketOptions,

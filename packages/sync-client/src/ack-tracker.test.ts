@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ManualClock } from "@bulrush/base";
+import { ManualClock } from "@bulrush/testkit";
 import { AckSender } from "./ack-sender.ts";
 import { AckTracker } from "./ack-tracker.ts";
 

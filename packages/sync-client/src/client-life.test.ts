@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { KV } from "@bulrush/proto";
+import { recordingLogger, waitFor } from "@bulrush/testkit";
 import { deltaOf, kv, reaccept, startClient, sync, welcome } from "./testing/fixture.ts";
-import { WarningLog } from "./testing/recorder.ts";
-import { ScriptedServer, until } from "./testing/scripted-server.ts";
+import { ScriptedServer } from "./testing/scripted-server.ts";
 import { scene } from "./client-scene.ts";
 
 test("stop() closes the connection, leaves no timer, and nothing is called after it", async (t) => {
@@ -17,7 +17,7 @@ test("stop() closes the connection, leaves no timer, and nothing is called after
     open = resolve;
   });
   peer.send(deltaOf(10, 11, kv("c")), deltaOf(11, 12, kv("d")));
-  await until(() => client.state().serverSequence === 12, "both are received");
+  await waitFor("both are received", () => client.state().serverSequence === 12);
   const stopped = client.stop();
   open();
   await stopped;
@@ -32,7 +32,7 @@ test("stop() closes the connection, leaves no timer, and nothing is called after
 
 test("stop() works while the client waits, dials, or was never started", async () => {
   const { client, clock } = startClient([{ host: "127.0.0.1", port: 1 }]);
-  await until(() => client.state().phase === "waiting", "the client waits");
+  await waitFor("the client waits", () => client.state().phase === "waiting");
   await client.stop();
   assert.equal(clock.pending, 0);
   const dialling = startClient([{ host: "127.0.0.1", port: 1 }]);
@@ -41,23 +41,23 @@ test("stop() works while the client waits, dials, or was never started", async (
 });
 
 test("a key that is not known is skipped, counted, and warned of once in five minutes", async (t) => {
-  const logger = new WarningLog();
+  const logger = recordingLogger();
   const fixture = await scene(t, { logger, readTimeoutMs: 10_000_000 });
   const { client, clock, recorder, server } = fixture;
   const peer = await sync(fixture, server);
   const bad = (path: string): KV => ({ path, value: "v", revision: "", updateType: "new" });
   peer.send(deltaOf(10, 11, bad("/calico/v9/x"), kv("c"), bad("/other")));
-  await until(() => recorder.calls.includes("#"), "the change is there");
+  await waitFor("the change is there", () => recorder.calls.includes("#"));
   assert.deepEqual(recorder.take(), ["+c", "#"]);
   assert.equal(client.state().counts.badKeys, 2);
   assert.deepEqual(
-    logger.warnings.map(({ fields }) => fields),
+    logger.records.filter(({ level }) => level === "warn").map(({ fields }) => fields),
     [{ path: "/calico/v9/x" }],
   );
   await clock.advance(300_000);
   peer.send(deltaOf(11, 12, bad("/third")));
-  await until(() => client.state().counts.badKeys === 3, "the third is counted");
-  assert.equal(logger.warnings.length, 2);
+  await waitFor("the third is counted", () => client.state().counts.badKeys === 3);
+  assert.equal(logger.records.filter(({ level }) => level === "warn").length, 2);
 });
 
 test("a policy under the key of an older server gets its key and tier", async (t) => {
@@ -66,7 +66,7 @@ test("a policy under the key of an older server gets its key and tier", async (t
   const peer = await sync(fixture, server);
   const path = "/calico/v1/policy/tier/security/policy/ns%2fweb";
   peer.send(deltaOf(10, 11, { path, value: { selector: "all()" }, revision: "1", updateType: "new" }));
-  await until(() => recorder.calls.includes("#"), "the policy is there");
+  await waitFor("the policy is there", () => recorder.calls.includes("#"));
   assert.deepEqual(recorder.state.get("/calico/v1/policy/NetworkPolicy/ns/web"), {
     selector: "all()",
     tier: "security",
@@ -81,7 +81,7 @@ test("onStateChange() follows the phases", async (t) => {
   const second = await reaccept(fixture, fixture.server);
   await second.next("hello");
   second.send(welcome({ resume: "deltas" }));
-  await until(() => fixture.client.state().phase === "streaming", "the client resumed");
+  await waitFor("the client resumed", () => fixture.client.state().phase === "streaming");
   const wanted = "connecting handshake snapshot streaming waiting connecting handshake streaming";
   assert.equal(phases.join(" "), wanted);
 });

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { createServer, type AddressInfo } from "node:net";
 import { test } from "node:test";
 import { PROTOCOL_VERSION, type ServerMessage } from "@bulrush/proto";
+import { recordingLogger, waitFor } from "@bulrush/testkit";
 import { formatServerAddress } from "./server-address.ts";
 import {
   deltaOf,
@@ -15,8 +16,7 @@ import {
   welcome,
   snapshotOf,
 } from "./testing/fixture.ts";
-import { WarningLog } from "./testing/recorder.ts";
-import { type Peer, ScriptedServer, until } from "./testing/scripted-server.ts";
+import { type Peer, ScriptedServer } from "./testing/scripted-server.ts";
 import { scene } from "./client-scene.ts";
 
 test("a client says hello, takes the snapshot, the changes and the status in order, and acks", async (t) => {
@@ -33,11 +33,11 @@ test("a client says hello, takes the snapshot, the changes and the status in ord
   });
   assert.match(hello.clientId, /^[0-9a-f]{32}$/);
   peer.send(welcome(), ...snapshotOf(10, [kv("a"), kv("b")]), IN_SYNC);
-  await until(() => recorder.calls.at(-1) === "#", "the snapshot is there");
+  await waitFor("the snapshot is there", () => recorder.calls.at(-1) === "#");
   assert.deepEqual(recorder.take(), ["resync", "+a", "+b", "in-sync", "#"]);
   peer.send(deltaOf(10, 12, kv("a", "2"), kv("c")), deltaOf(12, 13, gone("b")));
-  await until(() => recorder.calls.includes("-b"), "the changes are there");
-  await until(() => recorder.calls.at(-1) === "#", "their sequence is there");
+  await waitFor("the changes are there", () => recorder.calls.includes("-b"));
+  await waitFor("their sequence is there", () => recorder.calls.at(-1) === "#");
   assert.deepEqual(
     recorder.take().filter((call) => call !== "#"),
     ["~a", "+c", "-b"],
@@ -72,7 +72,7 @@ test("a client that lost its connection resumes: nothing is handed over again", 
   assert.deepEqual(hello.resume, { epoch: "e1", sequence: 10 });
   second.send(welcome({ resume: "deltas" }), IN_SYNC, deltaOf(10, 11, kv("a", "2")));
   assert.deepEqual(await second.next("ack"), { type: "ack", sequence: 10 }, "the server is told again");
-  await until(() => recorder.calls.length === 2, "the change is there");
+  await waitFor("the change is there", () => recorder.calls.length === 2);
   assert.deepEqual(recorder.take(), ["~a", "#"]);
   assert.deepEqual([client.state().counts.snapshots, client.state().counts.resumes], [1, 1]);
 });
@@ -86,11 +86,11 @@ test("a snapshot from another server hands over only what differs, and deletes a
   const second = await reaccept(fixture, server);
   await second.next("hello");
   second.send(welcome({ epoch: "e2", sequence: 5 }), ...snapshotOf(5, [kv("a"), kv("c")]));
-  await until(() => recorder.calls.includes("#"), "the snapshot is there");
+  await waitFor("the snapshot is there", () => recorder.calls.includes("#"));
   assert.deepEqual(recorder.take(), ["resync", "+c", "#"]);
   client.ack(oldSequence);
   second.send(IN_SYNC);
-  await until(() => recorder.calls.length === 2, "the status is there");
+  await waitFor("the status is there", () => recorder.calls.length === 2);
   assert.deepEqual(recorder.take(), ["-b", "in-sync"]);
   client.ack(recorder.sequence);
   assert.deepEqual(await second.next("ack"), { type: "ack", sequence: 5 }, "and no ack of the other epoch before it");
@@ -110,13 +110,13 @@ test("a server that never gets in sync takes nothing away", async (t) => {
     sequence: 0,
     status: "wait-for-ready",
   });
-  await until(() => recorder.calls.includes("#"), "the snapshot is there");
+  await waitFor("the snapshot is there", () => recorder.calls.includes("#"));
   second.socket.destroy();
   const third = await reaccept(fixture, server);
   const hello = await third.next("hello");
   assert.deepEqual(hello.resume, { epoch: "e2", sequence: 0 });
   third.send(welcome({ epoch: "e2", sequence: 0, resume: "deltas" }), deltaOf(0, 1, kv("a"), kv("b")), IN_SYNC);
-  await until(() => recorder.calls.includes("in-sync"), "the server is in sync");
+  await waitFor("the server is in sync", () => recorder.calls.includes("in-sync"));
   assert.deepEqual(
     recorder.take().filter((call) => call !== "#"),
     ["resync", "in-sync"],
@@ -131,7 +131,7 @@ test("a snapshot that broke off is not resumed", async (t) => {
   const second = await reaccept(fixture, server);
   await second.next("hello");
   second.send(welcome({ epoch: "e2" }), { type: "snapshot", kvs: [kv("a", "9")] });
-  await until(() => recorder.calls.includes("~a"), "part of the snapshot is there");
+  await waitFor("part of the snapshot is there", () => recorder.calls.includes("~a"));
   second.socket.destroy();
   const third = await reaccept(fixture, server);
   assert.equal((await third.next("hello")).resume, undefined);
@@ -201,7 +201,7 @@ for (const [name, act, pattern] of GARBAGE)
     const peer = await server.accept();
     act(peer);
     await peer.closed;
-    await until(() => client.state().lastError !== undefined, "the client noticed");
+    await waitFor("the client noticed", () => client.state().lastError !== undefined);
     const { lastError } = client.state();
     assert.equal(lastError?.code, "SYNC_CLIENT_PROTOCOL");
     assert.match(lastError.message, pattern);
@@ -254,7 +254,7 @@ for (const [pingIntervalMs, readTimeoutMs, silenceMs] of [
     await peer.next("hello");
     const facts = pingIntervalMs === undefined ? { version: 2 } : { version: 3, pingIntervalMs };
     peer.send(welcome(facts), ...snapshotOf(10, [kv("a")]), IN_SYNC);
-    await until(() => recorder.calls.includes("in-sync"), "the client is in sync");
+    await waitFor("the client is in sync", () => recorder.calls.includes("in-sync"));
     await clock.advance(silenceMs - 1);
     assert.equal(client.state().phase, "streaming");
     await clock.advance(1);
@@ -279,7 +279,7 @@ test("a host that takes the connection and answers nothing is left after the dia
     await client.stop();
     hole.close();
   });
-  await until(() => client.state().phase === "connecting", "the client dials");
+  await waitFor("the client dials", () => client.state().phase === "connecting");
   await clock.advance(9999);
   assert.equal(client.state().phase, "connecting");
   await clock.advance(1);
@@ -298,7 +298,7 @@ test("a rejected client leaves that server alone for as long as it asks", async 
     retryAfterMs: 20_000,
     peers: [],
   });
-  await until(() => client.state().phase === "waiting", "the client waits");
+  await waitFor("the client waits", () => client.state().phase === "waiting");
   assert.deepEqual(client.state().lastError, {
     code: "SYNC_CLIENT_REJECTED",
     message: "Server rejected this client (too-many-connections): limit 400 reached",
@@ -330,9 +330,9 @@ test("a goodbye sends the client to a server that it names", async (t) => {
   assert.equal(client.state().phase, "streaming", "the old server is followed until the new one takes the client");
   next.send(welcome({ epoch: "e2", resume: "buckets", buckets: [], sequence: 3 }), ...snapshotOf(3, []), IN_SYNC);
   assert.equal(await peer.closed, 1000);
-  await until(() => client.state().serverSequence === 3, "the client has moved");
+  await waitFor("the client has moved", () => client.state().serverSequence === 3);
   assert.deepEqual([client.state().counts.moves, client.state().counts.failures], [1, 0]);
-  await until(() => recorder.calls.includes("#"), "the sequence is handed over");
+  await waitFor("the sequence is handed over", () => recorder.calls.includes("#"));
   assert.deepEqual(recorder.take(), ["#"], "nothing else is");
 });
 
@@ -342,7 +342,7 @@ test("a goodbye of the only server: it is left alone for as long as it asks", as
   const peer = await sync(fixture, server);
   peer.send({ type: "goodbye", code: "draining", reason: "rollout", retryAfterMs: 8000, peers: [] });
   peer.websocket.close(1001);
-  await until(() => client.state().phase === "waiting", "the client waits");
+  await waitFor("the client waits", () => client.state().phase === "waiting");
   assert.match(client.state().lastError?.message ?? "", /ended the stream \(draining\): rollout/);
   await clock.advance(7999);
   assert.equal(server.accepted, 1);
@@ -355,13 +355,13 @@ for (const [code, warnings] of [
   ["fell-behind", 1],
 ] as const) {
   test(`losing the server after a ${code} goodbye logs ${warnings} warnings`, async (t) => {
-    const logger = new WarningLog();
+    const logger = recordingLogger();
     const fixture = await scene(t, { logger });
     const peer = await sync(fixture, fixture.server);
     peer.send({ type: "goodbye", code, reason: "test", retryAfterMs: 8000, peers: [] });
     peer.websocket.close(1001);
-    await until(() => fixture.client.state().phase === "waiting", "the client waits");
-    assert.equal(logger.warnings.length, warnings);
+    await waitFor("the client waits", () => fixture.client.state().phase === "waiting");
+    assert.equal(logger.records.filter(({ level }) => level === "warn").length, warnings);
   });
 }
 
@@ -402,7 +402,7 @@ test("a client goes on when nobody listens, and finds the server that comes", as
   const { client } = fixture;
   t.after(() => client.stop());
   for (let i = 0; i < 5; i++) {
-    await until(() => client.state().counts.failures > i, "the client tried");
+    await waitFor("the client tried", () => client.state().counts.failures > i);
     assert.equal(client.state().lastError?.code, "SYNC_CLIENT_CONNECT");
     await waitOut(fixture);
   }
@@ -420,11 +420,11 @@ test("a client goes on when the servers cannot be listed, with the last list if 
   const fixture = startClient([], { servers: () => answer() });
   const { client } = fixture;
   t.after(() => client.stop());
-  await until(() => client.state().phase === "waiting", "the client waits");
+  await waitFor("the client waits", () => client.state().phase === "waiting");
   assert.equal(client.state().lastError?.message, "No server is known");
   answer = () => Promise.reject(new Error("forbidden"));
   await fixture.clock.advance(1000);
-  await until(() => client.state().counts.failures >= 3, "the client tried again");
+  await waitFor("the client tried again", () => client.state().counts.failures >= 3);
   assert.equal(client.state().lastError?.code, "SYNC_CLIENT_DISCOVERY");
   answer = () => Promise.resolve([server.address]);
   await waitOut(fixture);
@@ -450,15 +450,15 @@ test("a slow consumer pauses the server, and gets the newest of each key", async
     peer.send(deltaOf(sequence, sequence + 1, ...kvs));
     sequence++;
   }
-  await until(() => client.state().counts.receivedKVs > 1000, "the client received");
+  await waitFor("the client received", () => client.state().counts.receivedKVs > 1000);
   for (let i = 0; i < 200; i++) await new Promise((resolve) => setImmediate(resolve));
   // What one read of the socket brought may still come after the pause, no more.
   assert.ok(client.state().counts.receivedKVs < 6000, `${client.state().counts.receivedKVs} received`);
   recorder.gate = undefined;
   open();
-  await until(() => client.state().serverSequence === sequence, "everything is received");
+  await waitFor("everything is received", () => client.state().serverSequence === sequence);
   const last = (): string => String(recorder.state.get("/calico/v1/config/k1999"));
-  await until(() => last().startsWith("59 ") && recorder.calls.at(-1) === "#", "everything is handed over");
+  await waitFor("everything is handed over", () => last().startsWith("59 ") && recorder.calls.at(-1) === "#");
   for (let key = 0; key < 2000; key++) {
     const value = recorder.state.get(`/calico/v1/config/k${key}`) as string;
     assert.equal(value.split(" ")[0], String(55 + Math.floor(key / 400)));

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ManualClock } from "@bulrush/base";
 import type { Hello } from "@bulrush/proto";
+import { ManualClock, waitFor } from "@bulrush/testkit";
 import { Connection } from "./connection.ts";
-import { ScriptedServer, until } from "./testing/scripted-server.ts";
+import { ScriptedServer } from "./testing/scripted-server.ts";
 
 /** The largest message that a client has. */
 const HELLO: Hello = {
@@ -37,7 +37,7 @@ test("a server that takes no data is left after the write time-out", async (t) =
     },
   });
   const peer = await server.accept();
-  await until(() => isOpen, "the connection is open");
+  await waitFor("the connection is open", () => isOpen);
   connection.send(HELLO);
   await peer.next("hello");
   await clock.advance(1000);

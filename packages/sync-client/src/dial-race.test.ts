@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ManualClock } from "@bulrush/base";
+import { ManualClock } from "@bulrush/testkit";
 import { DialRace, type DialRaceResult } from "./dial-race.ts";
 import type { ServerAddress } from "./server-address.ts";
 

@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { BucketDigests, bucketCountFor, hashValue } from "@bulrush/proto";
+import { waitFor } from "@bulrush/testkit";
 import type { HeldState } from "./options.ts";
 import { type Fixture, IN_SYNC, kv, snapshotOf, startClient, waitOut, welcome } from "./testing/fixture.ts";
-import { type Peer, ScriptedServer, until } from "./testing/scripted-server.ts";
+import { type Peer, ScriptedServer } from "./testing/scripted-server.ts";
 
 const HELD: HeldState = { kvs: [kv("a"), { ...kv("b"), revision: "77" }], atMs: 900_000 };
 
@@ -24,7 +25,7 @@ test("hold() makes the first hello say what is held, and nothing of it is handed
   const hello = await peer.next("hello");
   assert.deepEqual([hello.digests, hello.revision, hello.resume], [digests.encode(bucketCountFor(2)), 77, undefined]);
   peer.send(welcome({ resume: "buckets", buckets: [] }), ...snapshotOf(10, []), IN_SYNC);
-  await until(() => recorder.calls.includes("in-sync"), "the status is there");
+  await waitFor("the status is there", () => recorder.calls.includes("in-sync"));
   assert.deepEqual(
     recorder.take().filter((call) => call !== "#"),
     ["in-sync"],
@@ -35,10 +36,10 @@ test("what is held and a server does not have is deleted when that one is in syn
   const { peer, recorder } = await heldScene(t);
   await peer.next("hello");
   peer.send(welcome(), ...snapshotOf(10, [kv("a", "2")]));
-  await until(() => recorder.calls.includes("#"), "the snapshot is there");
+  await waitFor("the snapshot is there", () => recorder.calls.includes("#"));
   assert.deepEqual(recorder.take(), ["resync", "~a", "#"]);
   peer.send(IN_SYNC);
-  await until(() => recorder.calls.includes("in-sync"), "the status is there");
+  await waitFor("the status is there", () => recorder.calls.includes("in-sync"));
   assert.deepEqual(recorder.take(), ["-b", "in-sync"]);
 });
 

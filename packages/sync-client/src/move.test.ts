@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { createServer, type AddressInfo, type Socket } from "node:net";
 import { test, type TestContext } from "node:test";
 import { BucketDigests, bucketCountFor, bucketOf, hashValue, type KV, type ServerMessage } from "@bulrush/proto";
+import { waitFor } from "@bulrush/testkit";
 import { formatServerAddress, type ServerAddress } from "./server-address.ts";
 import {
   deltaOf,
@@ -14,7 +15,7 @@ import {
   sync,
   welcome,
 } from "./testing/fixture.ts";
-import { type Peer, ScriptedServer, until } from "./testing/scripted-server.ts";
+import { type Peer, ScriptedServer } from "./testing/scripted-server.ts";
 
 interface Scene extends Fixture {
   readonly server: ScriptedServer;
@@ -57,8 +58,8 @@ test("another server is told digests of what is held, and sends the buckets that
   const { client, recorder, server, peer, clock } = await scene(t, { isAlone: true });
   const names = Array.from({ length: 40 }, (_, i) => kv(`k${i}`));
   peer.send(deltaOf(10, 11, ...names));
-  await until(() => client.state().serverSequence === 11, "all are there");
-  await until(() => recorder.state.size === 42 && recorder.calls.at(-1) === "#", "all are handed over");
+  await waitFor("all are there", () => client.state().serverSequence === 11);
+  await waitFor("all are handed over", () => recorder.state.size === 42 && recorder.calls.at(-1) === "#");
   recorder.take();
   peer.socket.destroy();
   const second = await reaccept({ client, recorder, clock }, server);
@@ -72,10 +73,10 @@ test("another server is told digests of what is held, and sends the buckets that
   const same = held.filter(({ path }) => path !== lost.path && bucketOf(path, 8) === bucket);
   assert.ok(same.length > 0);
   second.send(welcome({ epoch: "e2", resume: "buckets", buckets: [bucket], sequence: 3 }), ...snapshotOf(3, same));
-  await until(() => recorder.calls.includes("#"), "the buckets are there");
+  await waitFor("the buckets are there", () => recorder.calls.includes("#"));
   assert.deepEqual(recorder.take(), ["resync", "#"], "nothing is removed before the server is in sync");
   second.send(IN_SYNC);
-  await until(() => recorder.calls.includes("in-sync"), "the server is in sync");
+  await waitFor("the server is in sync", () => recorder.calls.includes("in-sync"));
   assert.deepEqual(recorder.take(), ["-k0", "in-sync"]);
   assert.deepEqual([client.state().counts.bucketResumes, client.state().counts.madeUpDeletes], [1, 1]);
 });
@@ -90,7 +91,7 @@ for (const [name, buckets, pattern] of BAD_BUCKETS)
     const second = await reaccept({ client, recorder, clock }, server);
     assert.equal((await second.next("hello")).digests, digestsOf([kv("a"), kv("b")]));
     second.send(welcome({ epoch: "e2", resume: "buckets", buckets }));
-    await until(() => client.state().lastError?.code === "SYNC_CLIENT_PROTOCOL", "the breach is seen");
+    await waitFor("the breach is seen", () => client.state().lastError?.code === "SYNC_CLIENT_PROTOCOL");
     assert.match(client.state().lastError?.message ?? "", pattern);
     assert.deepEqual(recorder.take(), []);
   });
@@ -102,7 +103,7 @@ test("after a breach the client tells nothing of what it holds, so that it is se
   const hello = await second.next("hello");
   assert.deepEqual([hello.resume, hello.digests], [undefined, undefined]);
   second.send(welcome({ epoch: "e2" }), ...snapshotOf(10, [kv("a"), kv("b")]), IN_SYNC);
-  await until(() => recorder.calls.at(-1) === "#" || recorder.calls.includes("in-sync"), "the client is in sync");
+  await waitFor("the client is in sync", () => recorder.calls.at(-1) === "#" || recorder.calls.includes("in-sync"));
   second.socket.destroy();
   const third = await reaccept({ client, recorder, clock }, server);
   assert.notEqual((await third.next("hello")).digests, undefined, "a snapshot mends it");
@@ -119,7 +120,7 @@ test("what the old server sends after the hello to the new one does not count", 
   assert.equal(client.state().serverSequence, 10);
   next.send(welcome({ epoch: "e2", resume: "buckets", buckets: [], sequence: 5 }), ...snapshotOf(5, []), IN_SYNC);
   next.send(deltaOf(5, 6, kv("c")));
-  await until(() => recorder.calls.includes("+c"), "the new server is followed");
+  await waitFor("the new server is followed", () => recorder.calls.includes("+c"));
   assert.deepEqual(
     recorder.take().filter((call) => call !== "#"),
     ["+c"],
@@ -133,7 +134,7 @@ test("if no other server takes the client, the old one goes on where it was", as
   await next.next("hello");
   peer.send(deltaOf(10, 11, kv("c")));
   next.send({ type: "reject", code: "too-many-connections", reason: "400", retryAfterMs: 60_000, peers: [] });
-  await until(() => recorder.calls.includes("+c"), "the old server is followed");
+  await waitFor("the old server is followed", () => recorder.calls.includes("+c"));
   assert.equal(client.state().phase, "streaming");
   assert.equal(client.state().lastError?.code, "SYNC_CLIENT_REJECTED");
 });
@@ -145,15 +146,15 @@ test("the loss of the old server while the new one is dialled does no harm", asy
   peer.socket.destroy();
   await next.next("hello");
   next.send(welcome({ epoch: "e2", resume: "buckets", buckets: [], sequence: 5 }), ...snapshotOf(5, []), IN_SYNC);
-  await until(() => client.state().serverSequence === 5, "the new server is followed");
-  await until(() => recorder.calls.includes("#"), "its sequence is handed over");
+  await waitFor("the new server is followed", () => client.state().serverSequence === 5);
+  await waitFor("its sequence is handed over", () => recorder.calls.includes("#"));
   assert.deepEqual(recorder.take(), ["#"]);
 });
 
 test("a client leaves a stale server for a fresh one", async (t) => {
   const { client, clock, other, peer } = await scene(t);
   peer.send(stalePing(900_000));
-  await until(() => client.state().staleSinceMs === 900_000, "the client knows");
+  await waitFor("the client knows", () => client.state().staleSinceMs === 900_000);
   // With random = 0.5: half of ten seconds.
   await clock.advance(4900);
   assert.equal(other.accepted, 0);
@@ -169,7 +170,7 @@ test("a client leaves a stale server for a fresh one", async (t) => {
 test("a client stays with a stale server while the others know no more, and keeps what it has", async (t) => {
   const { client, clock, recorder, other, peer } = await scene(t);
   peer.send(stalePing(900_000));
-  await until(() => client.state().staleSinceMs === 900_000, "the client knows");
+  await waitFor("the client knows", () => client.state().staleSinceMs === 900_000);
   await clock.advance(5000);
   const next = await other.accept();
   await next.next("hello");
@@ -179,11 +180,11 @@ test("a client stays with a stale server while the others know no more, and keep
     IN_SYNC,
   );
   await next.closed;
-  await until(() => client.state().lastError?.code === "SYNC_CLIENT_STALE", "the other is no better");
+  await waitFor("the other is no better", () => client.state().lastError?.code === "SYNC_CLIENT_STALE");
   assert.match(client.state().lastError?.message ?? "", /typha-1 has had no answer from its datastore since 1970/);
   assert.deepEqual(recorder.take(), []);
   peer.send(deltaOf(10, 11, kv("c")));
-  await until(() => recorder.calls.includes("+c"), "the old server goes on");
+  await waitFor("the old server goes on", () => recorder.calls.includes("+c"));
   // 30 s, less a quarter with random = 0.5.
   await clock.advance(22_400);
   assert.equal(other.accepted, 1);
@@ -191,7 +192,7 @@ test("a client stays with a stale server while the others know no more, and keep
   const again = await other.accept();
   await again.next("hello");
   again.send(welcome({ epoch: "e2", resume: "buckets", buckets: [], sequence: 6 }), ...snapshotOf(6, []), IN_SYNC);
-  await until(() => client.state().counts.moves === 1, "now it is");
+  await waitFor("now it is", () => client.state().counts.moves === 1);
 });
 
 test("a client without a server does not follow one that would set it back", async (t) => {
@@ -207,7 +208,7 @@ test("a client without a server does not follow one that would set it back", asy
   second = await reaccept({ client, recorder, clock }, server);
   await second.next("hello");
   second.send(welcome({ epoch: "e3" }), ...snapshotOf(10, [kv("a")]), IN_SYNC);
-  await until(() => recorder.calls.includes("-b"), "a fresh one counts");
+  await waitFor("a fresh one counts", () => recorder.calls.includes("-b"));
 });
 
 test("a host that swallows packets costs a second: the next server is dialled beside it", async (t) => {
@@ -224,7 +225,7 @@ test("a host that swallows packets costs a second: the next server is dialled be
     hole.close();
     await server.close();
   });
-  await until(() => sockets.length === 1, "the hole is dialled");
+  await waitFor("the hole is dialled", () => sockets.length === 1);
   await clock.advance(1000);
   await sync(fixture, server);
   assert.equal(client.state().counts.failures, 0);
@@ -250,7 +251,7 @@ test("a client that waits goes on when other servers are known", async (t) => {
     await server.close();
     assert.equal(isFollowed, false);
   });
-  await until(() => client.state().phase === "waiting", "the client waits");
+  await waitFor("the client waits", () => client.state().phase === "waiting");
   servers = [server.address];
   changed();
   await clock.advance(499);

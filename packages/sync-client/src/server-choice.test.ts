@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ManualClock } from "@bulrush/base";
+import { ManualClock } from "@bulrush/testkit";
 import { SyncClientError } from "./errors.ts";
 import { formatServerAddress, parseServerAddress, type ServerAddress } from "./server-address.ts";
 import { ServerChoice } from "./server-choice.ts";

@@ -1,32 +1,28 @@
 import assert from "node:assert/strict";
 import { rmSync, writeFileSync } from "node:fs";
-import { after, before, test, type TestContext } from "node:test";
-import { Authority, type LeafOptions, type Pair } from "./testing/certificates.ts";
+import { before, test, type TestContext } from "node:test";
+import { CertificateAuthority, type Identity, type IdentityOptions, waitFor } from "@bulrush/testkit";
 import { startClient, sync } from "./testing/fixture.ts";
-import { ScriptedServer, until } from "./testing/scripted-server.ts";
+import { ScriptedServer } from "./testing/scripted-server.ts";
 import { type TLSMaterial, type TLSParameters, type TLSSource, tlsFromParameters } from "./tls.ts";
 
 const CN = "typha-server";
 const URI = "spiffe://cluster.local/typha";
 
-let ours: Authority;
-let foreign: Authority;
-let client: Pair;
+let ours: CertificateAuthority;
+let foreign: CertificateAuthority;
+let client: Identity;
 before(() => {
-  ours = new Authority("ours");
-  foreign = new Authority("foreign");
+  ours = new CertificateAuthority("ours");
+  foreign = new CertificateAuthority("foreign");
   client = ours.issue({ commonName: "typha-client" });
 });
-after(() => {
-  ours.remove();
-  foreign.remove();
-});
 
-function serve(pair: Pair): Promise<ScriptedServer> {
+function serve(pair: Identity): Promise<ScriptedServer> {
   return ScriptedServer.start({ ca: ours.ca, cert: pair.cert, key: pair.key });
 }
 
-function material(rule: Pick<TLSMaterial, "serverCN" | "serverURISAN">, pair: Pair = client): TLSMaterial {
+function material(rule: Pick<TLSMaterial, "serverCN" | "serverURISAN">, pair: Identity = client): TLSMaterial {
   return { ca: ours.ca, cert: pair.cert, key: pair.key, ...rule };
 }
 
@@ -35,7 +31,7 @@ const BY_URI = { serverURISAN: URI };
 const BY_EITHER = { ...BY_NAME, ...BY_URI };
 
 /** The server's certificate, and whether a client that requires the name, the URI, or either accepts it. */
-const SERVERS: readonly (readonly [string, LeafOptions, boolean, boolean, boolean])[] = [
+const SERVERS: readonly (readonly [string, IdentityOptions, boolean, boolean, boolean])[] = [
   ["neither", {}, false, false, false],
   ["the name", { commonName: CN }, true, false, true],
   ["the URI", { uri: URI }, false, true, true],
@@ -53,7 +49,7 @@ async function refusal(
 ): Promise<{ code: string; message: string }> {
   const fixture = startClient([server.address], { tls });
   t.after(() => fixture.client.stop());
-  await until(() => fixture.client.state().lastError !== undefined, "the client gave up");
+  await waitFor("the client gave up", () => fixture.client.state().lastError !== undefined);
   const { lastError } = fixture.client.state();
   assert.ok(lastError);
   return lastError;
@@ -114,7 +110,7 @@ test("a client and a server that disagree about TLS do not understand each other
   assert.equal((await refusal(t, plain, material(BY_NAME))).code, "SYNC_CLIENT_UPGRADE");
   const fixture = startClient([secure.address]);
   t.after(() => fixture.client.stop());
-  await until(() => fixture.client.state().lastError !== undefined, "the client gave up");
+  await waitFor("the client gave up", () => fixture.client.state().lastError !== undefined);
   assert.equal(fixture.client.state().lastError?.code, "SYNC_CLIENT_CONNECT");
   assert.equal(plain.accepted + secure.accepted, 0);
 });
@@ -149,7 +145,7 @@ test("tlsFromParameters() reads the files at each dial", async (t) => {
   assert.ok(tls);
   const fixture = startClient([server.address], { tls });
   t.after(() => fixture.client.stop());
-  await until(() => fixture.client.state().phase === "waiting", "the client waits");
+  await waitFor("the client waits", () => fixture.client.state().phase === "waiting");
   assert.equal(fixture.client.state().lastError?.code, "SYNC_CLIENT_TLS_MATERIAL");
   assert.ok(fixture.client.state().lastError?.message.includes(files.certFile));
   writeFileSync(files.certFile, cert);

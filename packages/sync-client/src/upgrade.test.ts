@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { test, type TestContext } from "node:test";
+import { waitFor } from "@bulrush/testkit";
 import { WebSocketServer } from "ws";
 import { startClient } from "./testing/fixture.ts";
-import { until } from "./testing/scripted-server.ts";
 
 async function failure(t: TestContext, server: Server): Promise<{ code: string; message: string }> {
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
@@ -14,7 +14,7 @@ async function failure(t: TestContext, server: Server): Promise<{ code: string; 
     server.closeAllConnections();
     server.close();
   });
-  await until(() => client.state().lastError !== undefined, "the client gave up");
+  await waitFor("the client gave up", () => client.state().lastError !== undefined);
   const { lastError } = client.state();
   assert.ok(lastError);
   return lastError;

@@ -8,7 +8,7 @@ import { type AddressInfo, createServer } from "node:net";
 import { createServer as createTlsServer, type TLSSocket } from "node:tls";
 import { once } from "node:events";
 import { join } from "node:path";
-import { systemClock } from "@bulrush/base";
+import { seededRandom, systemClock } from "@bulrush/base";
 import { keepNurserySmall } from "@bulrush/base/heap";
 import { createMetrics, silentLogger } from "@bulrush/service";
 import { SnapshotCache } from "../src/cache/snapshot-cache.ts";
@@ -37,7 +37,7 @@ const server: SyncServer = new SyncServer({
   settings: { ...DEFAULT_SERVER_SETTINGS, handshakeTimeoutMs: 60_000 },
   streams: [{ cache, upstreamAgeMs: () => 0, onFanOut: (durationMs) => feeder.onFanOut(durationMs) }],
   clock,
-  random: Math.random,
+  random: seededRandom(1),
   defer: setImmediate,
   logger: silentLogger,
   metrics,
@@ -54,7 +54,7 @@ const listener = new SyncListener({
   tls,
   handshakeTimeoutMs: 60_000,
   clock,
-  random: Math.random,
+  random: seededRandom(1),
   logger: silentLogger,
   log: server.log,
   metrics,

@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ManualClock, seededRandom } from "@bulrush/base";
+import { seededRandom } from "@bulrush/base";
 import type { ServerMessage } from "@bulrush/proto";
 import type { Update } from "@bulrush/model";
+import { ManualClock } from "@bulrush/testkit";
 import type { Breadcrumb } from "./cache/breadcrumb.ts";
 import { SnapshotCache } from "./cache/snapshot-cache.ts";
 import { FakeTransport } from "./testing/fake-transport.ts";

@@ -1,15 +1,14 @@
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { get } from "node:http";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { setTimeout } from "node:timers/promises";
 import { systemClock } from "@bulrush/base";
-import { testRandom } from "@bulrush/base/testing";
 import { DatastoreError, openDatastore } from "@bulrush/datastore";
 import type { SyncerType } from "@bulrush/proto";
-import { createMetrics, HealthAggregator, type MemoryLogger, memoryLogger, type Metrics } from "@bulrush/service";
+import { createMetrics, HealthAggregator, type Metrics } from "@bulrush/service";
+import { type RecordingLogger, recordingLogger, tempDirectory, testRandom } from "@bulrush/testkit";
 import type { CachesView, ClientsView, StatusView } from "./admin/views.ts";
 import { loadTyphaConfig, RANDOM_PORT } from "./config/load-typha-config.ts";
 import { createTypha, type Typha, type TyphaDependencies } from "./create-typha.ts";
@@ -28,7 +27,7 @@ interface Started {
   readonly port: number;
   readonly adminPort: number;
   readonly health: HealthAggregator;
-  readonly logger: MemoryLogger;
+  readonly logger: RecordingLogger;
   readonly metrics: Metrics;
 }
 
@@ -37,10 +36,10 @@ async function start(
   overrides: Partial<TyphaDependencies> = {},
   settings: Readonly<Record<string, string>> = {},
 ): Promise<Started> {
-  const directory = mkdtempSync(join(tmpdir(), "typha-test-"));
+  const directory = tempDirectory();
   writeFileSync(join(directory, "a.yaml"), POLICY("first", 1));
   const clock = systemClock({ keepAlive: true });
-  const logger = memoryLogger();
+  const logger = recordingLogger();
   const health = new HealthAggregator(clock);
   const metrics = createMetrics();
   const { values } = loadTyphaConfig({
@@ -68,7 +67,6 @@ async function start(
   });
   t.after(async () => {
     await typha.stop();
-    rmSync(directory, { recursive: true });
   });
   typha.start();
   const { port } = await typha.listening;

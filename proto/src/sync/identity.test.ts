@@ -1,14 +1,13 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { X509Certificate } from "node:crypto";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { after, test } from "node:test";
+import { test } from "node:test";
+import { tempDirectory } from "@bulrush/testkit";
 import { checkIdentity, identityOf, type IdentityRule } from "./identity.ts";
 
-const folder = mkdtempSync(join(tmpdir(), "bulrush-identity-"));
-after(() => rmSync(folder, { recursive: true }));
+const folder = tempDirectory();
 
 const SELF_SIGNED = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 1".split(" ");
 

@@ -3,9 +3,9 @@ import { closeSync, mkdtempSync, openSync, readFileSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { systemClock } from "@bulrush/base";
-import { testRandom } from "@bulrush/base/testing";
 import { openRouteConnection } from "@bulrush/netlink";
 import { createMetrics, HealthAggregator, silentLogger } from "@bulrush/service";
+import { testRandom } from "@bulrush/testkit";
 import { createTypha, loadTyphaConfig, RANDOM_PORT } from "@bulrush/typha";
 import { customerStore, interfaceOf, LOCAL_HOST, LOCAL_PODS } from "./customer-store.ts";
 import { REPOSITORY } from "../../harness/paths.ts";

@@ -1,10 +1,9 @@
-import { mkdtempSync, rmSync } from "node:fs";
+import { rmSync } from "node:fs";
 import type { Socket } from "node:net";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { type Clock, must } from "@bulrush/base";
 import { createMetrics, HealthAggregator, type Metrics, silentLogger } from "@bulrush/service";
 import { type ServerAddress, type TLSMaterial, tlsFromParameters } from "@bulrush/sync-client";
+import { tempDirectory } from "@bulrush/testkit";
 import { createTypha, loadTyphaConfig, RANDOM_PORT, type Typha } from "@bulrush/typha";
 import { CertificateAuthority, type TlsFiles, writeTlsFiles } from "../lab/certificates.ts";
 import { badPeer, type BadWay } from "./bad-peer.ts";
@@ -60,7 +59,7 @@ export class TyphaFleet {
   }
 
   static async create(options: TyphaFleetOptions): Promise<TyphaFleet> {
-    const directory = mkdtempSync(join(tmpdir(), "bulrush-fleet-"));
+    const directory = tempDirectory();
     const ca = await CertificateAuthority.create();
     const server = writeTlsFiles(directory, "server", ca, await ca.issue({ commonName: "typha-server" }));
     const client = writeTlsFiles(directory, "client", ca, await ca.issue({ commonName: "typha-client" }));

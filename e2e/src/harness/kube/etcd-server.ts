@@ -3,10 +3,10 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
+import { freePorts } from "@bulrush/testkit";
 import { CertificateAuthority, type TlsFiles, writeTlsFiles } from "../lab/certificates.ts";
 import { kubeBinaries } from "./binaries.ts";
 import { Daemon } from "./daemon.ts";
-import { freePorts } from "./free-ports.ts";
 
 const run = promisify(execFile);
 

@@ -1,10 +1,10 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { freePorts } from "@bulrush/testkit";
 import { kubeBinaries } from "./binaries.ts";
 import { Daemon } from "./daemon.ts";
 import { EtcdServer } from "./etcd-server.ts";
-import { freePorts } from "./free-ports.ts";
 import { KubeAdmin } from "./kube-admin.ts";
 import { ADMIN_TOKEN, type KubeFiles, writeKubeconfig, writeKubeFiles } from "./kube-files.ts";
 

@@ -6,6 +6,7 @@ import { spawn } from "node:child_process";
 import { mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { tryLock } from "@bulrush/testkit";
 import {
   binariesIn,
   BUILD_FLAGS,
@@ -14,7 +15,6 @@ import {
   kubeCacheDirectory,
   TOOLS_DIRECTORY,
 } from "./binaries.ts";
-import { tryLock } from "./build-lock.ts";
 
 const LIMIT_MS = 20 * 60_000;
 const PROGRESS_MS = 20_000;

@@ -1,6 +1,6 @@
 import { systemClock } from "@bulrush/base";
-import { testRandom } from "@bulrush/base/testing";
 import { createSyncClient, type SyncClient, type SyncClientOptions } from "@bulrush/sync-client";
+import { testRandom } from "@bulrush/testkit";
 
 /** One more client of the `felix` stream, of no host, that is quick to come back. The caller starts and stops it. */
 export function createFelixClient(options: Pick<SyncClientOptions, "servers" | "tls" | "callbacks">): SyncClient {

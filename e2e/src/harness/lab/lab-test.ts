@@ -1,4 +1,4 @@
-import { kernelTests } from "@bulrush/netlink/testing";
+import { kernelTests } from "@bulrush/testkit";
 import { PID_NAMESPACE, prepareLab } from "./enter.ts";
 
 /** Like {@link kernelTests}, with the private /run and the PID namespace that a lab needs. */

@@ -1,9 +1,9 @@
 import { must } from "@bulrush/base";
 import { parseAddress } from "@bulrush/ip";
 import type { Resource } from "@bulrush/model";
+import type { Choices } from "@bulrush/testkit";
 import type { LabSession } from "../lab/session.ts";
 import { Traffic, type TrafficFlow, type TrafficReport } from "../lab/traffic.ts";
-import type { Choices } from "./choices.ts";
 import { GUARDED_LABEL } from "./random-kubernetes.ts";
 
 /**

@@ -1,4 +1,4 @@
-import type { Choices } from "./choices.ts";
+import type { Choices } from "@bulrush/testkit";
 import type { RandomPod } from "./random-world.ts";
 import { FIRST_SOURCE_PORT, LAST_SOURCE_PORT, SERVED_PORTS } from "./vocabulary.ts";
 

@@ -7,7 +7,8 @@ import type {
   LabelSelector,
   Resource,
 } from "@bulrush/model";
-import { type Choices, definedFields } from "./choices.ts";
+import type { Choices } from "@bulrush/testkit";
+import { definedFields } from "./defined-fields.ts";
 import { randomLabelSelector } from "./random-selector.ts";
 import { EVERYTHING, NAMESPACE_LABELS, NAMESPACES, NETS, POD_LABELS, PORT_NAMES } from "./vocabulary.ts";
 

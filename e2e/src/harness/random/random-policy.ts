@@ -1,5 +1,6 @@
 import type { Resource } from "@bulrush/model";
-import { type Choices, definedFields } from "./choices.ts";
+import type { Choices } from "@bulrush/testkit";
+import { definedFields } from "./defined-fields.ts";
 import { type RulePlace, randomRule } from "./random-rule.ts";
 import { randomAccountSelector, randomNamespaceSelector, randomSelector } from "./random-selector.ts";
 import { NAMESPACES } from "./vocabulary.ts";

@@ -1,5 +1,6 @@
 import type { EntityRule, PortSpec, RuleSpec } from "@bulrush/model";
-import { type Choices, definedFields } from "./choices.ts";
+import type { Choices } from "@bulrush/testkit";
+import { definedFields } from "./defined-fields.ts";
 import { randomAccountSelector, randomNamespaceSelector, randomSelector } from "./random-selector.ts";
 import {
   EVERYTHING,

@@ -1,5 +1,6 @@
 import type { LabelSelector } from "@bulrush/model";
-import { type Choices, definedFields } from "./choices.ts";
+import type { Choices } from "@bulrush/testkit";
+import { definedFields } from "./defined-fields.ts";
 import { ACCOUNT_LABELS, NAMESPACE_LABELS, NAMESPACES, POD_LABELS, SERVICE_ACCOUNTS } from "./vocabulary.ts";
 
 type Vocabulary = Readonly<Record<string, readonly string[]>>;

@@ -1,13 +1,11 @@
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { seededRandom } from "@bulrush/base";
 import { loadManifests } from "@bulrush/datastore";
 import { convertResources } from "@bulrush/convert";
+import { Choices, tempDirectory } from "@bulrush/testkit";
 import { writeManifest } from "../lab/write-manifest.ts";
-import { Choices } from "./choices.ts";
 import { explainRandomFlow, freshJudge } from "./explain-flows.ts";
 import { guardResources } from "./guard.ts";
 import { FlowPicker } from "./random-flows.ts";
@@ -16,26 +14,22 @@ import { hostResources, RandomWorld } from "./random-world.ts";
 const SEEDS = 60;
 
 test("RandomWorld makes nothing but valid manifests, which the policy engine reads without a problem", async () => {
-  const directory = mkdtempSync(join(tmpdir(), "bulrush-random-"));
-  try {
-    for (let seed = 1; seed <= SEEDS; seed++) {
-      const choices = new Choices(seededRandom(seed));
-      const world = new RandomWorld(choices);
-      for (let step = 0; step < 3; step++) {
-        world.change();
-        writeManifest(join(directory, "world.json"), [
-          ...hostResources(),
-          ...guardResources(choices),
-          ...world.resources(),
-        ]);
-        const { problems, resources } = await loadManifests(directory);
-        assert.deepEqual(problems, [], `seed ${seed}, step ${step}`);
-        const converted = convertResources(resources.map(({ resource }) => resource));
-        assert.deepEqual(converted.problems, [], `seed ${seed}, step ${step}`);
-      }
+  const directory = tempDirectory();
+  for (let seed = 1; seed <= SEEDS; seed++) {
+    const choices = new Choices(seededRandom(seed));
+    const world = new RandomWorld(choices);
+    for (let step = 0; step < 3; step++) {
+      world.change();
+      writeManifest(join(directory, "world.json"), [
+        ...hostResources(),
+        ...guardResources(choices),
+        ...world.resources(),
+      ]);
+      const { problems, resources } = await loadManifests(directory);
+      assert.deepEqual(problems, [], `seed ${seed}, step ${step}`);
+      const converted = convertResources(resources.map(({ resource }) => resource));
+      assert.deepEqual(converted.problems, [], `seed ${seed}, step ${step}`);
     }
-  } finally {
-    rmSync(directory, { recursive: true });
   }
 });
 

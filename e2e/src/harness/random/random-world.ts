@@ -1,5 +1,6 @@
 import type { Resource } from "@bulrush/model";
-import { type Choices, definedFields } from "./choices.ts";
+import type { Choices } from "@bulrush/testkit";
+import { definedFields } from "./defined-fields.ts";
 import { randomClusterPolicy, randomKubernetesPolicy } from "./random-kubernetes.ts";
 import { CALICO_POLICY_KINDS, randomCalicoPolicy, randomTier, TIERS } from "./random-policy.ts";
 import { SERVICES } from "./random-rule.ts";

@@ -1,8 +1,8 @@
 import { must } from "@bulrush/base";
 import { type LinkChange, openRouteConnection, type RouteConnection, type RouteOperation } from "@bulrush/netlink";
 import { type NftConnection, openNftConnection, Transaction } from "@bulrush/nftables";
+import type { Choices } from "@bulrush/testkit";
 import type { LabSession } from "../../harness/lab/session.ts";
-import type { Choices } from "../../harness/random/choices.ts";
 import type { DriftItem } from "./watch.ts";
 
 const CALICO = { family: "ip", name: "calico" } as const;

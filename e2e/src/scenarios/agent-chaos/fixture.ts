@@ -2,10 +2,10 @@ import { join } from "node:path";
 import { must } from "@bulrush/base";
 import { parseAddress } from "@bulrush/ip";
 import type { Resource } from "@bulrush/model";
+import type { Choices } from "@bulrush/testkit";
 import { LabSession } from "../../harness/lab/session.ts";
 import { Traffic, type TrafficFlow, type TrafficKind } from "../../harness/lab/traffic.ts";
 import { writeManifest } from "../../harness/lab/write-manifest.ts";
-import type { Choices } from "../../harness/random/choices.ts";
 import { guardResources } from "../../harness/random/guard.ts";
 import { guardedWorld, WORK_DIR } from "../../harness/lab/guarded-fixture.ts";
 

@@ -1,10 +1,10 @@
 import { messageOf, seededRandom } from "@bulrush/base";
+import { Choices } from "@bulrush/testkit";
 import { type Fault, FAULTS, type HostHands, makeNoise, openHands } from "./faults.ts";
 import { proveClosed, proveTraffic, settleTraffic, untilReported, untilWhole, waitFor } from "./watch.ts";
 import { chaosWorld, saveWorld, startChaosSession, startChaosTraffic } from "./fixture.ts";
 import type { LabSession } from "../../harness/lab/session.ts";
 import type { Traffic } from "../../harness/lab/traffic.ts";
-import { Choices } from "../../harness/random/choices.ts";
 import type { Scenario } from "../scenario.ts";
 
 const HOSTS = ["host-a", "host-b"] as const;

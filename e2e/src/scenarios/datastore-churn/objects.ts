@@ -1,6 +1,6 @@
 import { CALICO_V3 } from "@bulrush/model";
+import type { Choices } from "@bulrush/testkit";
 import type { KubeObject } from "../../harness/kube/kube-admin.ts";
-import type { Choices } from "../../harness/random/choices.ts";
 
 /** Kinds that are churned, by a name of their own: two are called NetworkPolicy. */
 export type ChurnKind = keyof Counts;

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { seededRandom, sleep, systemClock } from "@bulrush/base";
 import type { SyncerType } from "@bulrush/model";
+import { Choices } from "@bulrush/testkit";
 import { type Evidence, type Fault, FAULTS, type FaultContext, missingEvidence, until } from "./faults.ts";
 import { freshList, type Wanted } from "./fresh-list.ts";
 import { Judge } from "./oracle.ts";
@@ -14,7 +15,6 @@ import { TcpProxy } from "../../tests/etcd-driver/tcp-proxy.ts";
 import { ApiProxy } from "../../harness/kube/api-proxy.ts";
 import { KubernetesStore } from "../../harness/lab/kubernetes-store.ts";
 import { LabNetwork } from "../../harness/lab/network.ts";
-import { Choices } from "../../harness/random/choices.ts";
 import type { Scenario, ScenarioFigures, ScenarioOptions } from "../scenario.ts";
 
 const CLOCK = systemClock({ keepAlive: true });

@@ -1,8 +1,8 @@
 import type { Clock } from "@bulrush/base";
 import { convertResources } from "@bulrush/convert";
 import { formatKey, type Resource } from "@bulrush/model";
+import type { Choices } from "@bulrush/testkit";
 import { type KubeAdmin, type KubeObject, KubeRefusal } from "../../harness/kube/kube-admin.ts";
-import type { Choices } from "../../harness/random/choices.ts";
 import type { Judge } from "./oracle.ts";
 import { type ChurnKind, type Counts, isNamespaced, makeObject, namespaceName } from "./objects.ts";
 import { patiently } from "./retry.ts";

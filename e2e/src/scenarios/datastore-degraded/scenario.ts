@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { seededRandom } from "@bulrush/base";
 import { CALICO_CRD_V1, CALICO_V3 } from "@bulrush/model";
+import { Choices } from "@bulrush/testkit";
 import { type KubeObject, KubeRefusal } from "../../harness/kube/kube-admin.ts";
 import { KubeServer } from "../../harness/kube/kube-server.ts";
 import { ShippedRole } from "../../harness/kube/shipped-role.ts";
 import { TyphaProcess } from "../../harness/typha-process.ts";
 import { LabNetwork } from "../../harness/lab/network.ts";
-import { Choices } from "../../harness/random/choices.ts";
 import { DegradedCluster, SECOND_MS } from "./cluster.ts";
 import { onceServed, openDefinitions, put } from "./crds.ts";
 import { calicoRows, NAMESPACE, NATIVE_ROWS, REFUSED_BY_THE_SERVER, type Row } from "./objects.ts";

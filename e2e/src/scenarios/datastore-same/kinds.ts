@@ -1,5 +1,6 @@
 import { CALICO_V3, type Resource } from "@bulrush/model";
-import { type Choices, definedFields } from "../../harness/random/choices.ts";
+import type { Choices } from "@bulrush/testkit";
+import { definedFields } from "../../harness/random/defined-fields.ts";
 import { randomClusterPolicy, randomKubernetesPolicy } from "../../harness/random/random-kubernetes.ts";
 import { randomCalicoPolicy, randomTier, TIERS } from "../../harness/random/random-policy.ts";
 import { SERVICES } from "../../harness/random/random-rule.ts";

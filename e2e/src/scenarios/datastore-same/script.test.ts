@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seededRandom } from "@bulrush/base";
 import { type Resource, validateResource } from "@bulrush/model";
-import { Choices } from "../../harness/random/choices.ts";
+import { Choices } from "@bulrush/testkit";
 import { DIFFERENCES, expectedIn, withoutOwn } from "./modes.ts";
 import { type Change, SameScript } from "./script.ts";
 

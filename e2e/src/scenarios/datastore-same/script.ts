@@ -1,7 +1,7 @@
 import { compareStrings } from "@bulrush/base";
 import { resourceIdOf } from "@bulrush/convert";
 import type { Resource } from "@bulrush/model";
-import type { Choices } from "../../harness/random/choices.ts";
+import type { Choices } from "@bulrush/testkit";
 import { NAMESPACES } from "../../harness/random/vocabulary.ts";
 import { makeNamespace, MAKERS } from "./kinds.ts";
 

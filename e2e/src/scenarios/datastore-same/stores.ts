@@ -1,5 +1,3 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type Clock, messageOf, sleep, systemClock } from "@bulrush/base";
 import {
@@ -15,6 +13,7 @@ import {
 } from "@bulrush/datastore";
 import { resourceIdOf } from "@bulrush/convert";
 import { CALICO_CRD_V1, CALICO_V3, type Resource } from "@bulrush/model";
+import { tempDirectory } from "@bulrush/testkit";
 import { EtcdServer } from "../../harness/kube/etcd-server.ts";
 import type { KubeAdmin } from "../../harness/kube/kube-admin.ts";
 import { KubeServer } from "../../harness/kube/kube-server.ts";
@@ -72,8 +71,7 @@ export interface SameStores {
  *                                                        and in projectcalico.org/v3
  */
 export async function startStores(): Promise<SameStores> {
-  const directory = mkdtempSync(join(tmpdir(), "bulrush-same-"));
-  process.once("exit", () => rmSync(directory, { recursive: true, force: true }));
+  const directory = tempDirectory();
   const [etcd, kube] = await Promise.all([EtcdServer.start(), KubeServer.start()]);
   for (const group of ["crd.projectcalico.org", "projectcalico.org", "policy.networking.k8s.io"])
     await kube.admin.installCrds(join(CRDS, group));

@@ -1,7 +1,6 @@
 import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { ManualClock, must, systemClock } from "@bulrush/base";
-import { testRandom } from "@bulrush/base/testing";
+import { must, systemClock } from "@bulrush/base";
 import {
   type DatastoreDriver,
   type DatastoreWriter,
@@ -12,6 +11,7 @@ import {
 import { CALICO_V3 } from "@bulrush/model";
 import { createMetrics, HealthAggregator, silentLogger } from "@bulrush/service";
 import { createSyncClient, type ServerAddress, type SyncClient } from "@bulrush/sync-client";
+import { ManualClock, testRandom } from "@bulrush/testkit";
 import { createTypha, loadTyphaConfig, RANDOM_PORT, type StatusView, type Typha } from "@bulrush/typha";
 import type { KubeObject } from "../../harness/kube/kube-admin.ts";
 import { KubeServer } from "../../harness/kube/kube-server.ts";

@@ -1,6 +1,6 @@
 import { systemClock } from "@bulrush/base";
-import { testRandom } from "@bulrush/base/testing";
 import { createSyncClient, type SyncClient } from "@bulrush/sync-client";
+import { testRandom } from "@bulrush/testkit";
 import type { ClusterWorld } from "../../harness/cluster/cluster-fixture.ts";
 
 /** A started client of the felix stream that acknowledges all and keeps nothing. It belongs to the caller, who stops it. */

@@ -1,12 +1,11 @@
-import { cpSync, mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { cpSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { systemClock } from "@bulrush/base";
-import { testRandom } from "@bulrush/base/testing";
 import { buildConsole } from "@bulrush/console";
 import { openDatastore } from "@bulrush/datastore";
 import { createMetrics, HealthAggregator, silentLogger } from "@bulrush/service";
 import { createSyncClient } from "@bulrush/sync-client";
+import { tempDirectory, testRandom } from "@bulrush/testkit";
 import { createTypha, loadTyphaConfig, RANDOM_PORT } from "@bulrush/typha";
 import { REPOSITORY } from "../../harness/paths.ts";
 
@@ -22,7 +21,7 @@ export interface ConsoleWorld {
 }
 
 export async function startConsoleWorld(clients: number): Promise<ConsoleWorld> {
-  const workDir = mkdtempSync(join(tmpdir(), "bulrush-console-"));
+  const workDir = tempDirectory();
   const directory = join(workDir, "manifests");
   cpSync(SAMPLE, directory, { recursive: true });
   const site = join(workDir, "site");

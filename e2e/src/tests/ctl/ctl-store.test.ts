@@ -1,10 +1,10 @@
 /** `bulrushctl get|apply|delete|initialise|migrate` on a directory, a real etcd and a real kube-apiserver. */
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { CALICO_V3, type Resource } from "@bulrush/model";
+import { tempDirectory } from "@bulrush/testkit";
 import { skipWithoutKube } from "../../harness/kube/binaries.ts";
 import { EtcdServer } from "../../harness/kube/etcd-server.ts";
 import { KubeServer } from "../../harness/kube/kube-server.ts";
@@ -19,7 +19,7 @@ interface Store {
 }
 
 function directory(): Promise<Store> {
-  const path = mkdtempSync(join(tmpdir(), "bulrush-ctl-store-"));
+  const path = tempDirectory();
   const env = { BULRUSH_DATASTORE_DIR: path };
   return Promise.resolve({
     name: `file:${path}`,

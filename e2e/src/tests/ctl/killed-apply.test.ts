@@ -2,21 +2,20 @@
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, watch, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, mkdirSync, readdirSync, readFileSync, watch, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { after, test } from "node:test";
+import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { loadManifests } from "@bulrush/datastore";
 import { CALICO_V3 } from "@bulrush/model";
+import { tempDirectory } from "@bulrush/testkit";
 import { runCtl } from "../../harness/run-ctl.ts";
 import { REPOSITORY } from "../../harness/paths.ts";
 
 const PROGRAM = join(REPOSITORY, "packages/ctl/bin/bulrushctl.ts");
 /** More than are written in one go. */
 const NEW_SETS = 700;
-const root = mkdtempSync(join(tmpdir(), "bulrush-killed-"));
-after(() => rmSync(root, { recursive: true }));
+const root = tempDirectory();
 
 function set(name: string, nets: readonly string[]): object {
   return { apiVersion: CALICO_V3, kind: "GlobalNetworkSet", metadata: { name }, spec: { nets } };

@@ -1,11 +1,10 @@
 /** Every metric that a dashboard or an alert asks for is on the page of the process. */
 import assert from "node:assert/strict";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
+import { freePorts, tempDirectory } from "@bulrush/testkit";
 import { parse } from "yaml";
-import { freePorts } from "../../harness/kube/free-ports.ts";
 import { labTests } from "../../harness/lab/lab-test.ts";
 import { LabNetwork } from "../../harness/lab/network.ts";
 import { Program } from "../../harness/program.ts";
@@ -106,7 +105,7 @@ labTests(import.meta.filename, () => {
   before(async () => {
     // Before it there is no loopback device that is up.
     new LabNetwork();
-    directory = mkdtempSync(join(tmpdir(), "bulrush-metrics-"));
+    directory = tempDirectory();
     const [sync = 0, typha = 0, agent = 0] = await freePorts(3);
     const quiet = { LOGFILEPATH: "none", PROMETHEUSMETRICSENABLED: "true" };
     const env = (prefix: string, more: Readonly<Record<string, string>>): Record<string, string> =>
@@ -141,7 +140,6 @@ labTests(import.meta.filename, () => {
   });
   after(async () => {
     await Promise.all(programs.map((program) => program.stop("SIGKILL")));
-    rmSync(directory, { recursive: true });
   });
 
   test("every metric of the reference system is there, or the documentation says why not", () => {

@@ -11,9 +11,9 @@ import {
 } from "@bulrush/datastore";
 import { convertResources, resourceIdOf } from "@bulrush/convert";
 import { formatKey, type Resource, type SyncStatus, type SyncerType, type Update } from "@bulrush/model";
+import { Choices } from "@bulrush/testkit";
 import { skipWithoutKube } from "../../harness/kube/binaries.ts";
 import { EtcdServer } from "../../harness/kube/etcd-server.ts";
-import { Choices } from "../../harness/random/choices.ts";
 import { TcpProxy } from "./tcp-proxy.ts";
 import { calico, openDriver, openWriter, soon } from "./fixture.ts";
 

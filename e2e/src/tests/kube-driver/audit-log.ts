@@ -1,6 +1,6 @@
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { tempDirectory } from "@bulrush/testkit";
 
 /** What one account has asked for, in one way, with one outcome (audit/v1 `Event`). */
 export interface AuditedRequest {
@@ -26,7 +26,7 @@ export class AuditLog {
   readonly #directory: string;
 
   constructor() {
-    this.#directory = mkdtempSync(join(tmpdir(), "bulrush-audit-"));
+    this.#directory = tempDirectory();
     this.#file = join(this.#directory, "audit.log");
     const policy = join(this.#directory, "policy.json");
     // A watch is told when it begins, too: it may well not end.

@@ -1,11 +1,10 @@
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { systemClock } from "@bulrush/base";
-import { testRandom } from "@bulrush/base/testing";
 import { inClusterSlices, serviceServers } from "@bulrush/sync-client";
+import { tempDirectory, testRandom } from "@bulrush/testkit";
 import { skipWithoutKube } from "../../harness/kube/binaries.ts";
 import type { KubeObject } from "../../harness/kube/kube-admin.ts";
 import { KubeServer } from "../../harness/kube/kube-server.ts";
@@ -37,7 +36,7 @@ async function accountOf({ admin, files }: KubeServer): Promise<string> {
     roleRef: { apiGroup: group, kind: "ClusterRole", name },
     subjects: [{ kind: "ServiceAccount", name, namespace: NAMESPACE }],
   });
-  const directory = mkdtempSync(join(tmpdir(), "bulrush-account-"));
+  const directory = tempDirectory();
   writeFileSync(join(directory, "token"), await admin.tokenOf(NAMESPACE, name));
   writeFileSync(join(directory, "ca.crt"), files.caPem);
   return directory;
@@ -87,6 +86,5 @@ test("an agent finds Typha by its Service on a real API server, and hears of eve
     await until([]);
   } finally {
     servers.close();
-    rmSync(directory, { recursive: true });
   }
 });

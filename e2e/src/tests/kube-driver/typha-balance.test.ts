@@ -1,15 +1,13 @@
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { systemClock } from "@bulrush/base";
-import { testRandom } from "@bulrush/base/testing";
 import { createSyncClient, tlsFromParameters } from "@bulrush/sync-client";
+import { freePorts, tempDirectory, testRandom } from "@bulrush/testkit";
 import type { StatusView } from "@bulrush/typha";
 import { runCtl } from "../../harness/run-ctl.ts";
 import { skipWithoutKube } from "../../harness/kube/binaries.ts";
-import { freePorts } from "../../harness/kube/free-ports.ts";
 import type { KubeObject } from "../../harness/kube/kube-admin.ts";
 import { KubeServer } from "../../harness/kube/kube-server.ts";
 import { CertificateAuthority } from "../../harness/lab/certificates.ts";
@@ -88,7 +86,7 @@ function define(): void {
     for (const group of ["projectcalico.org", "policy.networking.k8s.io"]) await admin.installCrds(join(CRDS, group));
     await admin.createNamespace(SERVICE.namespace);
     for (const name of ["n1", "n2", "n3"]) await admin.create({ apiVersion: "v1", kind: "Node", metadata: { name } });
-    const directory = mkdtempSync(join(tmpdir(), "bulrush-balance-"));
+    const directory = tempDirectory();
     const { typha, felix } = await certificates(directory);
     const [a = 0, b = 0, c = 0, d = 0] = await freePorts(4);
     const both: readonly Ports[] = [
@@ -178,7 +176,6 @@ function define(): void {
     } finally {
       await client.stop();
       for (const program of programs) await program.stop("SIGKILL");
-      rmSync(directory, { recursive: true, force: true });
     }
   });
 }

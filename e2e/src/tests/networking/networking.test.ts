@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { setTimeout } from "node:timers/promises";
 import { messageOf } from "@bulrush/base";
-import { kernelTests } from "@bulrush/netlink/testing";
+import { kernelTests } from "@bulrush/testkit";
 import { skipWithoutKube } from "../../harness/kube/binaries.ts";
 import { KubernetesStore, putObject } from "../../harness/lab/kubernetes-store.ts";
 import { prepareLab } from "../../harness/lab/enter.ts";

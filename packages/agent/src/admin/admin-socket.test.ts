@@ -1,12 +1,10 @@
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync, statSync } from "node:fs";
+import { statSync } from "node:fs";
 import { createServer, type IncomingMessage, request } from "node:http";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { after, describe, it } from "node:test";
-import { ManualClock } from "@bulrush/base";
+import { describe, it } from "node:test";
 import type { DriftReport, FlowRecord, HostReport } from "@bulrush/dataplane";
-import { memoryLogger } from "@bulrush/service";
+import { ManualClock, recordingLogger, tempDirectory, waitFor } from "@bulrush/testkit";
 import type { HostExplanation } from "../pipeline/live-dataplane.ts";
 import { type AdminSocketOptions, serveAdminSocket } from "./admin-socket.ts";
 import { FlowRing } from "./flow-ring.ts";
@@ -34,8 +32,7 @@ const FLOW: FlowRecord = {
   packets: 1,
 };
 
-const directory = mkdtempSync(join(tmpdir(), "bulrush-admin-"));
-after(() => rmSync(directory, { recursive: true }));
+const directory = tempDirectory();
 let serial = 0;
 
 interface Served {
@@ -51,7 +48,7 @@ async function serve(options: Partial<AdminSocketOptions> = {}): Promise<Served>
   const close = serveAdminSocket({
     path,
     clock,
-    logger: memoryLogger(),
+    logger: recordingLogger(),
     inspect: () => Promise.resolve(REPORT),
     report: () => undefined,
     explain: () => undefined,
@@ -59,16 +56,12 @@ async function serve(options: Partial<AdminSocketOptions> = {}): Promise<Served>
     flows: () => undefined,
     ...options,
   });
-  await until(() => isThere(path));
+  await waitFor(() => isThere(path));
   return { path, clock, close };
 }
 
 function isThere(path: string): boolean {
   return statSync(path, { throwIfNoEntry: false })?.isSocket() === true;
-}
-
-async function until(condition: () => boolean): Promise<void> {
-  while (!condition()) await new Promise((resolve) => setImmediate(resolve));
 }
 
 function get(socketPath: string, path: string, method = "GET"): Promise<IncomingMessage> {
@@ -163,7 +156,7 @@ describe("serveAdminSocket()", { timeout: 120_000 }, () => {
 
   it("answers with 500 where the kernel cannot be inspected, and goes on", async () => {
     let fails = true;
-    const logger = memoryLogger();
+    const logger = recordingLogger();
     const inspect = () => (fails ? Promise.reject(new Error("List rules failed: EINTR")) : Promise.resolve(REPORT));
     const { close, path } = await serve({ inspect, logger });
     const failed = await get(path, "/api/v1/drift");
@@ -184,9 +177,9 @@ describe("serveAdminSocket()", { timeout: 120_000 }, () => {
     let text = "";
     answer.on("data", (piece: string) => (text += piece));
     answer.on("error", () => {});
-    await until(() => text.endsWith("\n"));
+    await waitFor(() => text.endsWith("\n"));
     ring.add({ flows: [{ ...FLOW, atMs: 2000 }], lost: 3 });
-    await until(() => text.split("\n").length > 3);
+    await waitFor(() => text.split("\n").length > 3);
     assert.deepEqual(
       text
         .trimEnd()
@@ -201,12 +194,12 @@ describe("serveAdminSocket()", { timeout: 120_000 }, () => {
     const path = join(directory, "shared.sock");
     const living = createServer();
     await new Promise<void>((resolve) => void living.listen(path, resolve));
-    const logger = memoryLogger();
+    const logger = recordingLogger();
     const { clock, close } = await serve({ path, logger });
-    await until(() => logger.records.some(({ message }) => /Cannot open the admin socket/.test(message)));
+    await waitFor(() => logger.records.some(({ message }) => /Cannot open the admin socket/.test(message)));
     await new Promise((resolve) => void living.close(resolve));
     await clock.advance(10_000);
-    await until(() => isThere(path));
+    await waitFor(() => isThere(path));
     assert.equal((await get(path, "/api/v1/drift")).statusCode, 200);
     await close();
   });

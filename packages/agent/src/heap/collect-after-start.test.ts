@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ManualClock } from "@bulrush/base";
+import { ManualClock } from "@bulrush/testkit";
 import { collectAfterStart } from "./collect-after-start.ts";
 
 test("the heap is collected once after a start, five seconds after the last of source and kernel has all", async () => {

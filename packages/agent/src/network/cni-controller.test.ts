@@ -1,20 +1,9 @@
 import assert from "node:assert/strict";
-import {
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, test } from "node:test";
-import { setTimeout } from "node:timers/promises";
-import { ManualClock } from "@bulrush/base";
 import { HealthAggregator, silentLogger } from "@bulrush/service";
+import { ManualClock, tempDirectory, waitFor } from "@bulrush/testkit";
 import { type FelixConfig, loadFelixConfig } from "../config/felix-config.ts";
 import { writeGatedCopy } from "./cni-config.ts";
 import { CniController } from "./cni-controller.ts";
@@ -33,7 +22,7 @@ describe("CNI files", { timeout: 120_000 }, () => {
   let controller: CniController | undefined;
 
   beforeEach(() => {
-    dir = mkdtempSync(join(tmpdir(), "bulrush-cni-"));
+    dir = tempDirectory();
     for (const name of ["conf", "bin", "image"]) mkdirSync(join(dir, name));
     const env = {
       FELIX_CNIGATEENABLED: "true",
@@ -46,7 +35,6 @@ describe("CNI files", { timeout: 120_000 }, () => {
   });
   afterEach(async () => {
     await controller?.stop();
-    rmSync(dir, { recursive: true });
   });
 
   const list = (name: string): string[] =>
@@ -55,15 +43,8 @@ describe("CNI files", { timeout: 120_000 }, () => {
       .sort();
   const write = (name: string, value: unknown): void => writeFileSync(join(dir, "conf", name), JSON.stringify(value));
   const active = (): typeof FLANNEL => JSON.parse(readFileSync(join(dir, "conf", list("conf")[0] ?? ""), "utf8"));
-  const reports = (text: RegExp): Promise<void> => until(() => text.test(JSON.stringify(health.rows())));
-
-  async function until(condition: () => boolean): Promise<void> {
-    const deadline = AbortSignal.timeout(30_000);
-    while (!condition()) {
-      await clock.advance(1000);
-      await setTimeout(5, undefined, { signal: deadline });
-    }
-  }
+  const reports = (text: RegExp) =>
+    waitFor(() => text.test(JSON.stringify(health.rows())), { onRetry: () => clock.advance(1000), intervalMs: 5 });
 
   async function start(hadRules: boolean): Promise<CniController> {
     await controller?.stop();
@@ -74,7 +55,7 @@ describe("CNI files", { timeout: 120_000 }, () => {
 
   async function startOpen(): Promise<void> {
     (await start(false)).onDataplane({ msg: "DataplaneInSync" });
-    await until(() => health.summary().ready);
+    await waitFor(() => health.summary().ready, { onRetry: () => clock.advance(1000), intervalMs: 5 });
   }
 
   test("adds a closed gate before the first ruleset", async () => {
@@ -104,7 +85,7 @@ describe("CNI files", { timeout: 120_000 }, () => {
   test("follows a rewritten configuration and a new .conf file that takes precedence", async () => {
     await startOpen();
     write("10-flannel.conflist", { ...FLANNEL, name: "renamed" });
-    await until(() => active().name === "renamed");
+    await waitFor(() => active().name === "renamed", { onRetry: () => clock.advance(1000), intervalMs: 5 });
     const single = { cniVersion: "0.4.0", name: "net", type: "bridge" };
     write("00-a.conf", single);
     await reports(/added to 00-a.conf/);

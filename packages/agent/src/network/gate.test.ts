@@ -1,17 +1,16 @@
 import assert from "node:assert/strict";
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { after, beforeEach, describe, test } from "node:test";
+import { beforeEach, describe, test } from "node:test";
+import { tempDirectory } from "@bulrush/testkit";
 import { GATE_PLUGIN, installGate, openGate } from "./gate.ts";
 
-const dir = mkdtempSync(join(tmpdir(), "bulrush-gate-"));
+const dir = tempDirectory();
 const plugin = join(dir, GATE_PLUGIN);
 const gateFile = join(dir, "it's $open");
 await installGate(dir, gateFile);
-after(() => rmSync(dir, { recursive: true }));
 
 const prevResult = {
   cniVersion: "1.0.0",

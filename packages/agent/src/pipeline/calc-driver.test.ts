@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ManualClock } from "@bulrush/base";
 import type { CalcMessage } from "@bulrush/calc";
 import { formatKey, type SyncStatus, type Update } from "@bulrush/model";
+import { ManualClock } from "@bulrush/testkit";
 import { CalcDriver, type RunParts } from "./calc-driver.ts";
 
 /** A KV whose key is short to write: a global setting. */

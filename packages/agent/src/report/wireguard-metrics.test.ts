@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createMetrics, memoryLogger } from "@bulrush/service";
+import { createMetrics } from "@bulrush/service";
+import { recordingLogger } from "@bulrush/testkit";
 import { registerWireguardMetrics } from "./wireguard-metrics.ts";
 
 const SETTINGS = {
@@ -33,7 +34,7 @@ const DEVICE = {
 
 function rig(settings: Partial<typeof SETTINGS> = {}, fails = false) {
   const metrics = createMetrics();
-  const logger = memoryLogger();
+  const logger = recordingLogger();
   const asked: string[][] = [];
   registerWireguardMetrics({
     metrics,

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ManualClock } from "@bulrush/base";
-import { memoryLogger } from "@bulrush/service";
+import { ManualClock, recordingLogger } from "@bulrush/testkit";
 import { loadFelixConfig } from "../config/felix-config.ts";
 import { chooseSource } from "./choose-source.ts";
 import type { Source, SourceCallbacks, SourceFactory } from "./source.ts";
@@ -10,7 +9,7 @@ const callbacks: SourceCallbacks = { onUpdates: () => {}, onStatusUpdated: () =>
 
 function factory(env: Record<string, string>, fileText?: string): SourceFactory {
   const config = loadFelixConfig({ env, fileText, fileName: "f" }).values;
-  const options = { config, env, clock: new ManualClock(), random: () => 0, logger: memoryLogger() };
+  const options = { config, env, clock: new ManualClock(), random: () => 0, logger: recordingLogger() };
   return chooseSource(options);
 }
 

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { rmSync, writeFileSync } from "node:fs";
 import { registerHooks } from "node:module";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { systemClock } from "@bulrush/base";
 import { silentLogger } from "@bulrush/service";
 import { serviceServers } from "@bulrush/sync-client";
+import { tempDirectory } from "@bulrush/testkit";
 import { serviceSlices } from "./service-slices.ts";
 
 function manifest(namespace: string, addresses: readonly string[]): string {
@@ -48,7 +48,7 @@ test("serviceSlices() reads with the pod's own account, without the client libra
 });
 
 test("serviceSlices() gives the slices of one namespace, and what becomes of them", async (t) => {
-  const directory = mkdtempSync(join(tmpdir(), "slices-"));
+  const directory = tempDirectory();
   writeFileSync(join(directory, "a.json"), manifest("kube-system", ["10.0.0.1"]));
   writeFileSync(join(directory, "b.json"), manifest("other", ["10.0.9.9"]));
   const clock = systemClock({ keepAlive: true });
@@ -69,7 +69,6 @@ test("serviceSlices() gives the slices of one namespace, and what becomes of the
   t.after(async () => {
     servers.close();
     await feed.close();
-    rmSync(directory, { recursive: true });
   });
   const changed = (): Promise<void> =>
     new Promise((resolve) => {

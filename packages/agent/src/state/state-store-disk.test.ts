@@ -1,29 +1,26 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { appendFileSync, mkdtempSync, readdirSync, rmSync, truncateSync, unlinkSync } from "node:fs";
+import { appendFileSync, mkdtempSync, readdirSync, truncateSync, unlinkSync } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { after, test } from "node:test";
-import { ManualClock } from "@bulrush/base";
+import { test } from "node:test";
 import type { Update } from "@bulrush/model";
-import { memoryLogger, type MemoryLogger } from "@bulrush/service";
+import { ManualClock, recordingLogger, type RecordingLogger, tempDirectory } from "@bulrush/testkit";
 import { StartCollector } from "../pipeline/start-collector.ts";
 import { setting } from "../testing/agent-rig.ts";
 import { deltaRecord } from "./state-files.ts";
 import { StateStore } from "./state-store.ts";
 
 /** Disks, crashes and frames that do not do what is asked of them. */
-const root = mkdtempSync(join(tmpdir(), "bulrush-state-disk-"));
-after(() => rmSync(root, { recursive: true }));
+const root = tempDirectory();
 
 const fresh = (): string => join(mkdtempSync(join(root, "d")), "state");
 
 function rig(
   directory: string,
   minJournalBytes?: number,
-): { readonly store: StateStore; readonly logger: MemoryLogger } {
-  const logger = memoryLogger();
+): { readonly store: StateStore; readonly logger: RecordingLogger } {
+  const logger = recordingLogger();
   const more = minJournalBytes === undefined ? {} : { minJournalBytes };
   return { store: new StateStore({ directory, hostname: "h", clock: new ManualClock(1000), logger, ...more }), logger };
 }

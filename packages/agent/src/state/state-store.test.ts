@@ -1,36 +1,24 @@
 import assert from "node:assert/strict";
-import {
-  appendFileSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  statSync,
-  truncateSync,
-  writeFileSync,
-} from "node:fs";
-import { tmpdir } from "node:os";
+import { appendFileSync, mkdtempSync, readdirSync, readFileSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { after, test } from "node:test";
-import { ManualClock } from "@bulrush/base";
+import { test } from "node:test";
 import type { Update } from "@bulrush/model";
-import { memoryLogger, type MemoryLogger } from "@bulrush/service";
+import { ManualClock, recordingLogger, type RecordingLogger, tempDirectory } from "@bulrush/testkit";
 import fc from "fast-check";
 import { StartCollector } from "../pipeline/start-collector.ts";
 import { setting } from "../testing/agent-rig.ts";
 import { StateStore } from "./state-store.ts";
 
-const root = mkdtempSync(join(tmpdir(), "bulrush-state-"));
-after(() => rmSync(root, { recursive: true }));
+const root = tempDirectory();
 
 interface Rig {
   readonly store: StateStore;
-  readonly logger: MemoryLogger;
+  readonly logger: RecordingLogger;
   readonly clock: ManualClock;
 }
 
 function rig(directory: string, more: { hostname?: string; minJournalBytes?: number } = {}): Rig {
-  const logger = memoryLogger();
+  const logger = recordingLogger();
   const clock = new ManualClock(1000);
   return { store: new StateStore({ directory, hostname: "h", clock, logger, ...more }), logger, clock };
 }

@@ -1,8 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ManualClock } from "@bulrush/base";
 import type { StatusStore } from "@bulrush/datastore";
-import { memoryLogger, type MemoryLogger } from "@bulrush/service";
+import { ManualClock, recordingLogger, type RecordingLogger } from "@bulrush/testkit";
 import { StatusReporter, type StatusSettings } from "./status-reporter.ts";
 
 const HOST = "/calico/felix/v2/no-region/host/h/";
@@ -48,14 +47,14 @@ interface Rig {
   readonly reporter: StatusReporter;
   readonly clock: ManualClock;
   readonly store: FakeStore;
-  readonly logger: MemoryLogger;
+  readonly logger: RecordingLogger;
   readonly pass: (seconds: number) => Promise<void>;
 }
 
 function rig(change: Partial<StatusSettings> = {}, hasStore = true): Rig {
   const clock = new ManualClock(1_000_000);
   const store = new FakeStore();
-  const logger = memoryLogger();
+  const logger = recordingLogger();
   const reporter = new StatusReporter({
     hostname: "h",
     clock,

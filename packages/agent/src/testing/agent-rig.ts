@@ -1,15 +1,8 @@
-import { ManualClock } from "@bulrush/base";
 import type { DataplaneCounters, DataplaneEvents, DataplaneHandle, DataplaneStatus } from "@bulrush/dataplane";
 import { formatKey, type Key, type Update, type Value } from "@bulrush/model";
 import type { ToDataplane } from "@bulrush/proto";
-import {
-  createMetrics,
-  HealthAggregator,
-  memoryLogger,
-  type MemoryLogger,
-  type Metrics,
-  type ShutdownReason,
-} from "@bulrush/service";
+import { createMetrics, HealthAggregator, type Metrics, type ShutdownReason } from "@bulrush/service";
+import { ManualClock, recordingLogger, type RecordingLogger } from "@bulrush/testkit";
 import { type Agent, type AgentOptions, createAgent } from "../agent.ts";
 import { loadFelixConfig } from "../config/felix-config.ts";
 import type { Held, SourceCallbacks } from "../source/source.ts";
@@ -96,7 +89,7 @@ export interface AgentRig {
   readonly clock: ManualClock;
   readonly health: HealthAggregator;
   readonly metrics: Metrics;
-  readonly logger: MemoryLogger;
+  readonly logger: RecordingLogger;
   readonly dataplane: FakeDataplane;
   /** What the agent's source calls. */
   readonly source: SourceCallbacks;
@@ -134,7 +127,7 @@ export function agentRig(
   const clock = new ManualClock();
   const health = new HealthAggregator(clock);
   const metrics = createMetrics();
-  const logger = memoryLogger();
+  const logger = recordingLogger();
   const dataplane = new FakeDataplane();
   const requests: ShutdownReason[] = [];
   const acks: number[] = [];

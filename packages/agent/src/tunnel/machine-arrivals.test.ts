@@ -1,12 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ManualClock } from "@bulrush/base";
-import { memoryLogger } from "@bulrush/service";
+import { ManualClock, recordingLogger } from "@bulrush/testkit";
 import { MachineArrivals } from "./machine-arrivals.ts";
 
 function rig() {
   const clock = new ManualClock();
-  const logger = memoryLogger();
+  const logger = recordingLogger();
   const calls: string[] = [];
   const state = { failures: 0 };
   const arrivals = new MachineArrivals({

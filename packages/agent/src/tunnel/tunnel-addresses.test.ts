@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ManualClock } from "@bulrush/base";
 import type { TunnelAddressResult } from "@bulrush/ipam";
 import { formatKey, type Update } from "@bulrush/model";
-import { createMetrics, memoryLogger, type MemoryLogger } from "@bulrush/service";
+import { createMetrics } from "@bulrush/service";
+import { ManualClock, recordingLogger, type RecordingLogger } from "@bulrush/testkit";
 import { TunnelAddresses } from "./tunnel-addresses.ts";
 
 const pool = (cidr: string, disabled = false): Update => {
@@ -33,7 +33,7 @@ const ASSIGNED: TunnelAddressResult = { kind: "vxlan", plan: { action: "keep" },
 
 interface Rig {
   readonly clock: ManualClock;
-  readonly logger: MemoryLogger;
+  readonly logger: RecordingLogger;
   readonly addresses: TunnelAddresses;
   runs: number;
   fails: boolean;
@@ -43,7 +43,7 @@ interface Rig {
 
 function rig(): Rig {
   const clock = new ManualClock();
-  const logger = memoryLogger();
+  const logger = recordingLogger();
   const state: Rig = { clock, logger, runs: 0, fails: false, gate: undefined } as unknown as Rig;
   const addresses = new TunnelAddresses({
     hostname: "h",

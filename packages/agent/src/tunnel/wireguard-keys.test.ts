@@ -1,12 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ManualClock } from "@bulrush/base";
-import { memoryLogger } from "@bulrush/service";
+import { ManualClock, recordingLogger } from "@bulrush/testkit";
 import { WireguardKeys } from "./wireguard-keys.ts";
 
 function rig() {
   const clock = new ManualClock();
-  const logger = memoryLogger();
+  const logger = recordingLogger();
   const calls: string[] = [];
   const state = { fails: false, gate: undefined as Promise<void> | undefined };
   const keys = new WireguardKeys({

@@ -1,13 +1,11 @@
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync } from "node:fs";
 import { createServer, type Server } from "node:http";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { after, afterEach, describe, it } from "node:test";
+import { afterEach, describe, it } from "node:test";
+import { tempDirectory } from "@bulrush/testkit";
 import { runCli } from "../testing/run-cli.ts";
 
-const directory = mkdtempSync(join(tmpdir(), "bulrush-ctl-"));
-after(() => rmSync(directory, { recursive: true }));
+const directory = tempDirectory();
 const SOCKET = join(directory, "agent.sock");
 let server: Server | undefined;
 

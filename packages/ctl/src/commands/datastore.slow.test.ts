@@ -1,12 +1,11 @@
 import assert from "node:assert/strict";
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { after, test } from "node:test";
+import { test } from "node:test";
+import { tempDirectory } from "@bulrush/testkit";
 import { type CliResult, runCli, spawnCli } from "../testing/run-cli.ts";
 
-const root = mkdtempSync(join(tmpdir(), "bulrush-ctl-"));
-after(() => rmSync(root, { recursive: true }));
+const root = tempDirectory();
 const V3 = "projectcalico.org/v3";
 
 function policy(name: string, namespace: string, labels: object = {}): string {

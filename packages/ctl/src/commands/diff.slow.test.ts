@@ -1,16 +1,15 @@
 import assert from "node:assert/strict";
-import { copyFileSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { copyFileSync, mkdtempSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { after, test } from "node:test";
+import { test } from "node:test";
+import { tempDirectory } from "@bulrush/testkit";
 import type { Comparison } from "../diff/compare.ts";
 import { runCli, spawnCli, TESTDATA } from "../testing/run-cli.ts";
 
 const SHOP = join(TESTDATA, "shop");
 const POLICY = join(SHOP, "policy.yaml");
 const V3 = "projectcalico.org/v3";
-const root = mkdtempSync(join(tmpdir(), "bulrush-ctl-"));
-after(() => rmSync(root, { recursive: true }));
+const root = tempDirectory();
 
 /** A file of manifests. */
 function manifest(name: string, ...items: readonly object[]): string {

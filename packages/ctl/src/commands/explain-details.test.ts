@@ -1,12 +1,11 @@
 import assert from "node:assert/strict";
-import { copyFileSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { copyFileSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { after, test } from "node:test";
+import { test } from "node:test";
+import { tempDirectory } from "@bulrush/testkit";
 import { runCli, TESTDATA } from "../testing/run-cli.ts";
 
-const root = mkdtempSync(join(tmpdir(), "bulrush-ctl-"));
-after(() => rmSync(root, { recursive: true }));
+const root = tempDirectory();
 
 const SHOP = join(TESTDATA, "shop");
 const CLUSTER = join(SHOP, "cluster.yaml");

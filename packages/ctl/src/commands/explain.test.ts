@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { tempDirectory } from "@bulrush/testkit";
 import { runCli, spawnCli, TESTDATA } from "../testing/run-cli.ts";
 
 const SHOP = `${TESTDATA}/shop`;
@@ -75,26 +75,22 @@ for (const [from, to, protocol, port, verdict, sides] of verdicts) {
 }
 
 test("explain says that something cannot be read, and answers", async () => {
-  const dir = mkdtempSync(join(tmpdir(), "bulrush-ctl-"));
-  try {
-    const file = join(dir, "unknown.yaml");
-    writeFileSync(
-      file,
-      "apiVersion: projectcalico.org/v3\nkind: NetworkPolice\nmetadata: { name: p, namespace: shop }\n",
-    );
-    const world = ["explain", "-f", SHOP, "-f", file];
-    const one = await runCli([...world, ...flow("shop/web", "shop/db", 5432)]);
-    const many = await runCli(
-      [...world, "--flows", "-"],
-      '{"from":"shop/web","to":"shop/db","protocol":"tcp","port":5432}\n',
-    );
-    for (const { code, out, err } of [one, many]) {
-      assert.equal(code, 0);
-      assert.match(err, /^warning: 1 resource cannot be read: verdicts may be other than with all$/m);
-      assert.match(out, /allow/);
-    }
-  } finally {
-    rmSync(dir, { recursive: true });
+  const dir = tempDirectory();
+  const file = join(dir, "unknown.yaml");
+  writeFileSync(
+    file,
+    "apiVersion: projectcalico.org/v3\nkind: NetworkPolice\nmetadata: { name: p, namespace: shop }\n",
+  );
+  const world = ["explain", "-f", SHOP, "-f", file];
+  const one = await runCli([...world, ...flow("shop/web", "shop/db", 5432)]);
+  const many = await runCli(
+    [...world, "--flows", "-"],
+    '{"from":"shop/web","to":"shop/db","protocol":"tcp","port":5432}\n',
+  );
+  for (const { code, out, err } of [one, many]) {
+    assert.equal(code, 0);
+    assert.match(err, /^warning: 1 resource cannot be read: verdicts may be other than with all$/m);
+    assert.match(out, /allow/);
   }
 });
 
@@ -147,27 +143,23 @@ test("explain --flows answers line by line in order, an error in its place", asy
 });
 
 test("explain --flows streams a large file through the real program", async () => {
-  const directory = mkdtempSync(join(tmpdir(), "bulrush-ctl-"));
-  try {
-    const path = join(directory, "flows.ndjson");
-    const count = 20_000;
-    writeFileSync(
-      path,
-      Array.from({ length: count }, (_, index) =>
-        JSON.stringify({ from: "shop/web", to: "shop/db", protocol: "TCP", port: 5432 + (index % 2) }),
-      ).join("\n"),
-    );
-    const { code, out } = await spawnCli(["explain", "-f", SHOP, "--flows", path, "-o", "ndjson"]);
-    assert.equal(code, 0);
-    const verdicts = out
-      .trimEnd()
-      .split("\n")
-      .map((line) => (JSON.parse(line) as Answer).verdict);
-    assert.equal(verdicts.length, count);
-    assert.ok(verdicts.every((verdict, index) => verdict === (index % 2 === 0 ? "allow" : "deny")));
-  } finally {
-    rmSync(directory, { recursive: true });
-  }
+  const directory = tempDirectory();
+  const path = join(directory, "flows.ndjson");
+  const count = 20_000;
+  writeFileSync(
+    path,
+    Array.from({ length: count }, (_, index) =>
+      JSON.stringify({ from: "shop/web", to: "shop/db", protocol: "TCP", port: 5432 + (index % 2) }),
+    ).join("\n"),
+  );
+  const { code, out } = await spawnCli(["explain", "-f", SHOP, "--flows", path, "-o", "ndjson"]);
+  assert.equal(code, 0);
+  const verdicts = out
+    .trimEnd()
+    .split("\n")
+    .map((line) => (JSON.parse(line) as Answer).verdict);
+  assert.equal(verdicts.length, count);
+  assert.ok(verdicts.every((verdict, index) => verdict === (index % 2 === 0 ? "allow" : "deny")));
 });
 
 test("explain refuses a command line that asks for two things", async () => {

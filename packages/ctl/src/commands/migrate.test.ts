@@ -1,15 +1,14 @@
 import assert from "node:assert/strict";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { after, test } from "node:test";
+import { test } from "node:test";
 import { systemClock } from "@bulrush/base";
 import { DatastoreError, type DatastoreWriter, loadManifests, openDatastoreWriter } from "@bulrush/datastore";
+import { tempDirectory } from "@bulrush/testkit";
 import { migrate, type MigrationOptions, type MigrationReport } from "../migrate/migration.ts";
 import { type CliResult, runCli } from "../testing/run-cli.ts";
 
-const root = mkdtempSync(join(tmpdir(), "bulrush-migrate-"));
-after(() => rmSync(root, { recursive: true }));
+const root = tempDirectory();
 const V3 = "projectcalico.org/v3";
 
 function directory(text = ""): string {

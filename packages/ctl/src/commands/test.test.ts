@@ -1,14 +1,13 @@
 import assert from "node:assert/strict";
-import { cpSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { cpSync, mkdtempSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { after, test } from "node:test";
+import { test } from "node:test";
+import { tempDirectory } from "@bulrush/testkit";
 import { type CliResult, runCli, spawnCli, TESTDATA } from "../testing/run-cli.ts";
 
 const TESTS = join(TESTDATA, "policy-tests");
 const SHOP = join(TESTDATA, "shop");
-const root = mkdtempSync(join(tmpdir(), "bulrush-ctl-"));
-after(() => rmSync(root, { recursive: true }));
+const root = tempDirectory();
 
 /** Runs tests on the shop that are written here. */
 function run(tests: string, ...argv: readonly string[]): Promise<CliResult> {

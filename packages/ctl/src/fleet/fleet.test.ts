@@ -1,16 +1,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { waitFor } from "@bulrush/testkit";
 import { policyManifest, runTypha } from "../testing/running-typha.ts";
 import { type CliResult, runCli } from "../testing/run-cli.ts";
 
-/** Runs the command until its answer is good: clients come and report in their own time. */
-async function untilGood(argv: readonly string[], isGood: (result: CliResult) => boolean): Promise<CliResult> {
-  const endMs = Date.now() + 120_000;
-  for (;;) {
+/** Repeats the command until `isGood` accepts its result, because clients connect and report asynchronously. */
+function untilGood(argv: readonly string[], isGood: (result: CliResult) => boolean): Promise<CliResult> {
+  return waitFor(argv.join(" "), async () => {
     const result = await runCli(argv);
-    if (isGood(result)) return result;
-    assert.ok(Date.now() < endMs, `${result.code}: ${result.out}${result.err}`);
-  }
+    assert.ok(isGood(result), `${result.code}: ${result.out}${result.err}`);
+    return result;
+  });
 }
 
 test("clients and lag show who is connected and where each one stands", async (t) => {

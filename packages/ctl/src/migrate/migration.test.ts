@@ -1,11 +1,9 @@
 import assert from "node:assert/strict";
-import { mkdtempSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { test } from "node:test";
 import { systemClock } from "@bulrush/base";
 import { applyResource, type DatastoreWriter, openDatastoreWriter } from "@bulrush/datastore";
 import type { Resource } from "@bulrush/model";
+import { tempDirectory } from "@bulrush/testkit";
 import { migrate, type MigrationOptions } from "./migration.ts";
 
 const V3 = "projectcalico.org/v3";
@@ -17,7 +15,7 @@ function policy(name: string): Resource {
 }
 
 function openDirectory(): Promise<DatastoreWriter> {
-  const directory = mkdtempSync(join(tmpdir(), "bulrush-migration-"));
+  const directory = tempDirectory();
   return openDatastoreWriter({ type: "file", directory }, { clock: systemClock({ keepAlive: true }) });
 }
 

@@ -1,12 +1,11 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
 import { systemClock } from "@bulrush/base";
-import { testRandom } from "@bulrush/base/testing";
 import { openDatastore } from "@bulrush/datastore";
 import { createMetrics, HealthAggregator, silentLogger } from "@bulrush/service";
 import { createSyncClient, type SyncClient } from "@bulrush/sync-client";
+import { tempDirectory, testRandom } from "@bulrush/testkit";
 import { createTypha, loadTyphaConfig, RANDOM_PORT } from "@bulrush/typha";
 
 /** For tests: a Typha in this process, on a directory, without TLS. */
@@ -26,7 +25,7 @@ export async function runTypha(
   files: Readonly<Record<string, string>> = {},
   env: Readonly<Record<string, string>> = {},
 ): Promise<RunningTypha> {
-  const directory = mkdtempSync(join(tmpdir(), "ctl-typha-"));
+  const directory = tempDirectory();
   const write = (name: string, text: string): void => writeFileSync(join(directory, name), text);
   for (const [name, text] of Object.entries(files)) write(name, text);
   const clock = systemClock({ keepAlive: true });
@@ -47,7 +46,6 @@ export async function runTypha(
   t.after(async () => {
     for (const stop of stops) await stop();
     await typha.stop();
-    rmSync(directory, { recursive: true });
   });
   typha.start();
   const { port } = await typha.listening;

@@ -1,20 +1,20 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { createServer, type TLSSocket } from "node:tls";
 import type { AddressInfo } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { after, before, test } from "node:test";
+import { before, test } from "node:test";
 import { readFileSync } from "node:fs";
 import type { TLSFinding } from "@bulrush/sync-client";
+import { tempDirectory } from "@bulrush/testkit";
 import { runCli } from "../testing/run-cli.ts";
 
 const CURVE = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes"];
 
 let folder: string;
 before(() => {
-  folder = mkdtempSync(join(tmpdir(), "tls-check-"));
+  folder = tempDirectory();
   for (const ca of ["ours", "theirs"])
     openssl(
       "req",
@@ -34,7 +34,6 @@ before(() => {
   issue("ours", "old", "typha-client", -1);
   issue("theirs", "stranger", "typha-client", 1);
 });
-after(() => rmSync(folder, { recursive: true }));
 
 function openssl(...argv: readonly string[]): void {
   execFileSync("openssl", argv, { stdio: "pipe" });

@@ -1,12 +1,11 @@
 import assert from "node:assert/strict";
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdtempSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { after, test } from "node:test";
+import { test } from "node:test";
+import { tempDirectory } from "@bulrush/testkit";
 import { runCli } from "../testing/run-cli.ts";
 
-const root = mkdtempSync(join(tmpdir(), "bulrush-tunnel-"));
-after(() => rmSync(root, { recursive: true }));
+const root = tempDirectory();
 
 const NODE = { kind: "Node", metadata: { name: "n1" }, spec: { bgp: { ipv4Address: "192.0.2.1/24" } } };
 const POOL = { kind: "IPPool", metadata: { name: "p" }, spec: { cidr: "10.0.0.0/26", vxlanMode: "Always" } };

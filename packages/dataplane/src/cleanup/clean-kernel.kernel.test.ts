@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { messageOf, must } from "@bulrush/base";
 import { openRouteConnection } from "@bulrush/netlink";
-import { kernelTests } from "@bulrush/netlink/testing";
+import { kernelTests } from "@bulrush/testkit";
 import { parseDataplaneConfig } from "../config/parse-config.ts";
 import { KernelLab } from "../testing/kernel-lab.ts";
 import { cleanKernel } from "./clean-kernel.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { beforeEach, describe, it } from "node:test";
-import { ManualClock } from "@bulrush/base";
+import { ManualClock } from "@bulrush/testkit";
 import { Interfaces } from "./interfaces.ts";
 import { FakeRoutes } from "../testing/fake-routes.ts";
 import { InterfaceMonitor } from "./interface-monitor.ts";

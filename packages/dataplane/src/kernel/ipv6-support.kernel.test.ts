@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { kernelTests } from "@bulrush/netlink/testing";
+import { kernelTests } from "@bulrush/testkit";
 import { parseDataplaneConfig } from "../config/parse-config.ts";
 import { openHostKernel } from "./host-kernel.ts";
 import { withSupportedIpv6 } from "./ipv6-support.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { execFileSync, spawnSync } from "node:child_process";
 import { test } from "node:test";
-import { kernelTests } from "@bulrush/netlink/testing";
+import { kernelTests } from "@bulrush/testkit";
 import { planThreading } from "../features/wireguard/threading.ts";
 import { virtualDevices } from "./virtual-devices.ts";
 

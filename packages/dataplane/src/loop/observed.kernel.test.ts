@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { after, before, it } from "node:test";
-import { kernelTests } from "@bulrush/netlink/testing";
+import { kernelTests, waitFor } from "@bulrush/testkit";
 import { readRuleCounters } from "../features/policy/rule-counters.ts";
-import { type KernelDataplane, startKernelDataplane, until } from "../testing/kernel-dataplane.ts";
+import { type KernelDataplane, startKernelDataplane } from "../testing/kernel-dataplane.ts";
 import { KernelLab } from "../testing/kernel-lab.ts";
 import { IN_SYNC, policy, policyId, rule, tier, workload } from "../testing/messages.ts";
 
@@ -24,7 +24,7 @@ kernelTests(import.meta.filename, () => {
       workload("a", { ipv4_nets: [`${A}/32`], mac: lab.macOf("a"), tiers: [tier("security", [P], [P])] }),
       IN_SYNC,
     );
-    await until("the pod has its route", () => lab.run("ip route").includes(`${A} dev calia`));
+    await waitFor("the pod has its route", () => lab.run("ip route").includes(`${A} dev calia`));
   });
   after(async () => {
     await dataplane.stop();
@@ -35,9 +35,9 @@ kernelTests(import.meta.filename, () => {
     const route = `${A} dev calia scope link metric 1024`;
     const isBack = (): boolean => lab.run("ip route").includes(route);
     lab.run(`ip route del ${A}/32 dev calia`);
-    await until("the deleted route is back", isBack);
+    await waitFor("the deleted route is back", isBack);
     lab.run(`ip route replace ${A}/32 dev eth0 metric 1024`);
-    await until("the replaced route is back", isBack);
+    await waitFor("the replaced route is back", isBack);
     assert.ok(!lab.run("ip route").includes(`${A} dev eth0`));
   });
 

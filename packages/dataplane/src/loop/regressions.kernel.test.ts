@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { after, before, it } from "node:test";
-import { kernelTests } from "@bulrush/netlink/testing";
+import { kernelTests, waitFor } from "@bulrush/testkit";
 import { readRuleCounters } from "../features/policy/rule-counters.ts";
-import { startKernelDataplane, until } from "../testing/kernel-dataplane.ts";
+import { startKernelDataplane } from "../testing/kernel-dataplane.ts";
 import { KernelLab } from "../testing/kernel-lab.ts";
 import { icmpPacket } from "../testing/raw-packets.ts";
 import { encapsulation, IN_SYNC, policy, policyId, profile, rule, tier, workload } from "../testing/messages.ts";
@@ -57,7 +57,7 @@ kernelTests(import.meta.filename, () => {
       }),
       IN_SYNC,
     );
-    await until("the pod has its route", () => lab.run("ip route").includes(`${A} dev calia`));
+    await waitFor("the pod has its route", () => lab.run("ip route").includes(`${A} dev calia`));
     // Echo request with three codes, and a timestamp request: conntrack takes each for the start of a flow.
     for (const [i, [type, code]] of (
       [
@@ -73,7 +73,7 @@ kernelTests(import.meta.filename, () => {
         .filter(({ policy: name, packets }) => name === "np/default/p" && packets > 0n)
         .map(({ packets, rule: which }) => `${which}: ${packets}`)
         .join(", ");
-    await until("all four have been judged", () => /0: 1, .*1: 2, .*2: 1$/.test(counts()));
+    await waitFor("all four have been judged", () => /0: 1, .*1: 2, .*2: 1$/.test(counts()));
     await dataplane.stop();
   });
 
@@ -94,7 +94,7 @@ kernelTests(import.meta.filename, () => {
       await dataplane.send(encapsulation({ vxlan_enabled: true, vxlan_enabled_v6: true }), IN_SYNC);
       for (const address of [HOST, HOST6]) {
         // The kernel rate-limits ICMP errors, so a rejection can take several datagrams.
-        if (outcome === "refused") await until(`${address} rejects`, async () => (await knock(address)) === outcome);
+        if (outcome === "refused") await waitFor(`${address} rejects`, async () => (await knock(address)) === outcome);
         else assert.equal(await knock(address), outcome, address);
       }
       await dataplane.stop();

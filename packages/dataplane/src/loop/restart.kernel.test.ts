@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import { after, before, it } from "node:test";
-import { kernelTests, skipWithoutDscp } from "@bulrush/netlink/testing";
 import type { ToDataplane } from "@bulrush/proto";
-import { type KernelDataplane, startKernelDataplane, until } from "../testing/kernel-dataplane.ts";
+import { kernelTests, skipWithoutDscp, waitFor } from "@bulrush/testkit";
+import { type KernelDataplane, startKernelDataplane } from "../testing/kernel-dataplane.ts";
 import { KernelLab } from "../testing/kernel-lab.ts";
 import { IN_SYNC } from "../testing/messages.ts";
 import { transcriptInput } from "../testing/transcript.ts";
@@ -27,7 +27,7 @@ function defineTests(): void {
   ): Promise<KernelDataplane> => {
     const dataplane = startKernelDataplane(settings);
     await dataplane.send(...messages, IN_SYNC);
-    await until("it is settled", () => dataplane.status()?.phase === "in-sync");
+    await waitFor("it is settled", () => dataplane.status()?.phase === "in-sync");
     return dataplane;
   };
   const counters = (dataplane: KernelDataplane): readonly number[] => {

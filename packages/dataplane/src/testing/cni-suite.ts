@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import type { ToDataplane } from "@bulrush/proto";
+import { waitFor } from "@bulrush/testkit";
 import { CniLab, POD_CIDRS, podAddresses, SKIP_WITHOUT_CNI } from "./cni-lab.ts";
-import { type KernelDataplane, startKernelDataplane, until } from "./kernel-dataplane.ts";
+import { type KernelDataplane, startKernelDataplane } from "./kernel-dataplane.ts";
 import { IN_SYNC, profile, rule, workload, workloadRemove } from "./messages.ts";
 
 const SETTINGS = { FelixHostname: "node", DefaultEndpointToHostAction: "ACCEPT" };
@@ -176,7 +177,7 @@ export function cniSuite(plugin: "ptp" | "bridge"): void {
         "-n ext route add 172.17.0.0/16 via 192.168.7.1",
       ])
         lab.run(`ip ${command}`);
-      await until("the bridge forwards", () => lab.run("ip link show docker0").includes("state UP"));
+      await waitFor("the bridge forwards", () => lab.run("ip link show docker0").includes("state UP"));
       await assertPaths(lab, {
         open: [["container", ["192.168.7.2", "172.17.0.1", "10.65.0.2"]]],
         closed: [["container", ["10.65.0.4"]]],
@@ -193,9 +194,9 @@ export function cniSuite(plugin: "ptp" | "bridge"): void {
       assert.equal(await first.receive(), "reply");
 
       lab.detach("a");
-      await until("the pod is no longer counted", () => dataplane.status()?.protection.workloads === 2);
+      await waitFor("the pod is no longer counted", () => dataplane.status()?.protection.workloads === 2);
       lab.attach(plugin, "next", 2);
-      await until("the new veth is seen", () => dataplane.status()?.protection.workloads === 3);
+      await waitFor("the new veth is seen", () => dataplane.status()?.protection.workloads === 3);
       await assertPaths(lab, { closed: [["next", 4]] });
 
       await dataplane.send(cniPod("next", 2, "isolated"));

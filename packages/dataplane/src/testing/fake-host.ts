@@ -1,4 +1,3 @@
-import { ManualClock } from "@bulrush/base";
 import {
   FakeNft,
   type FakeNftOptions,
@@ -9,6 +8,7 @@ import {
 } from "@bulrush/nftables";
 import { FakeWireguard } from "@bulrush/netlink/testing";
 import type { ToDataplane } from "@bulrush/proto";
+import { ManualClock } from "@bulrush/testkit";
 import type { FlowBatch } from "../api/flow-record.ts";
 import type { DataplaneHandle, InspectableDataplane } from "../api/handle.ts";
 import type { Kernel } from "../kernel/kernel.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { systemClock } from "@bulrush/base";
-import { testRandom } from "@bulrush/base/testing";
 import type { ToDataplane } from "@bulrush/proto";
+import { testRandom } from "@bulrush/testkit";
 import type { FlowRecord } from "../api/flow-record.ts";
 import type { DataplaneHandle } from "../api/handle.ts";
 import { openHostKernel } from "../kernel/host-kernel.ts";
@@ -65,19 +65,4 @@ export function startKernelDataplane(settings: Readonly<Record<string, string>> 
       kernel.close();
     },
   };
-}
-
-/** Polls `condition` until it holds, and fails after 2 minutes. A condition that throws counts as false. */
-export async function until(what: string, condition: () => boolean | Promise<boolean>): Promise<void> {
-  let error: unknown;
-  for (const deadlineMs = performance.now() + 120_000; performance.now() < deadlineMs; ) {
-    try {
-      if (await condition()) return;
-      error = undefined;
-    } catch (failure) {
-      error = failure;
-    }
-    await new Promise((resolve) => setTimeout(resolve, 20));
-  }
-  assert.fail(new Error(`Timed out waiting until ${what}`, { cause: error }));
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { kernelTests } from "@bulrush/netlink/testing";
 import { openNftConnection } from "@bulrush/nftables";
+import { kernelTests } from "@bulrush/testkit";
 import type { DataplaneHandle, DataplaneWorkerOptions } from "../api/handle.ts";
 import type { DataplaneStatus, FromDataplane } from "../api/status.ts";
 import { IN_SYNC, ipSetDelta, policy, policyId, rule, tier, workload } from "../testing/messages.ts";

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { ManualClock } from "@bulrush/base";
+import { ManualClock } from "@bulrush/testkit";
 import { DatastoreError, type DatastoreErrorCode } from "../api/errors.ts";
 import { ScriptedDriver, scriptedItem } from "../syncer/scripted-driver.ts";
 import { createSyncer } from "../syncer/syncer.ts";

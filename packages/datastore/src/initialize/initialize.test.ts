@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ManualClock } from "@bulrush/base";
 import { CALICO_V3, type Resource } from "@bulrush/model";
+import { ManualClock } from "@bulrush/testkit";
 import { datastoreCodeOf, DatastoreError, type DatastoreErrorCode } from "../api/errors.ts";
 import { memoryWriter } from "../testing/memory-writer.ts";
 import { clusterInformationSpec, nextClusterInformation } from "./cluster-information.ts";

@@ -1,14 +1,13 @@
 import assert from "node:assert/strict";
-import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { after, test } from "node:test";
+import { test } from "node:test";
 import { formatProblem } from "@bulrush/convert";
+import { tempDirectory } from "@bulrush/testkit";
 import { DatastoreError } from "../api/errors.ts";
 import { type LoadedManifests, loadManifests, type LoadOptions } from "./load.ts";
 
-const root = mkdtempSync(join(tmpdir(), "bulrush-load-"));
-after(() => rmSync(root, { recursive: true }));
+const root = tempDirectory();
 let count = 0;
 
 function directory(files: Readonly<Record<string, string>>): string {

@@ -1,13 +1,12 @@
 import assert from "node:assert/strict";
-import { mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync, unlinkSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, renameSync, rmSync, symlinkSync, unlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { after, test } from "node:test";
+import { test } from "node:test";
+import { tempDirectory } from "@bulrush/testkit";
 import { type FoundFiles, listManifestFiles } from "./list-files.ts";
 import { lookAgain } from "./look-again.ts";
 
-const root = mkdtempSync(join(tmpdir(), "bulrush-look-"));
-after(() => rmSync(root, { recursive: true }));
+const root = tempDirectory();
 let count = 0;
 
 const MAX_FILES = 100;

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ManualClock } from "@bulrush/base";
-import { memoryLogger } from "@bulrush/service";
+import { ManualClock, recordingLogger } from "@bulrush/testkit";
 import type { Item } from "../api/driver.ts";
 import { type ListStep, ScriptedDriver, scriptedItem } from "./scripted-driver.ts";
 import { createSyncer, type KindReport } from "./syncer.ts";
@@ -17,7 +16,7 @@ function policy(name: string, revision: string, selector: string): Item {
 async function start(...steps: ListStep[]) {
   const clock = new ManualClock(START_MS);
   const driver = new ScriptedDriver();
-  const logger = memoryLogger();
+  const logger = recordingLogger();
   const callbacks = { onStatusUpdated: () => undefined, onUpdates: () => undefined };
   driver.lists.set("NetworkPolicy", steps);
   const syncer = createSyncer("felix", { driver, clock, callbacks, logger });
@@ -88,7 +87,7 @@ test("report() has the reason of an empty list, or none, by the time that the ki
 
 test("report() has no code before the first list has ended, and the log says nothing of that list", async () => {
   const clock = new ManualClock(START_MS);
-  const logger = memoryLogger();
+  const logger = recordingLogger();
   const callbacks = { onStatusUpdated: () => undefined, onUpdates: () => undefined };
   const syncer = createSyncer("node-status", { driver: new ScriptedDriver(), clock, callbacks, logger });
   const [before] = syncer.report();
@@ -139,7 +138,7 @@ for (const [kind, error, isProblem] of [
   test(`${error} for ${kind} is ${isProblem ? "reported and logged" : "healthy"}`, async () => {
     const clock = new ManualClock(START_MS);
     const driver = new ScriptedDriver();
-    const logger = memoryLogger();
+    const logger = recordingLogger();
     driver.lists.set(kind, [{ error }]);
     const callbacks = { onStatusUpdated: () => undefined, onUpdates: () => undefined };
     const syncer = createSyncer("felix", { driver, clock, callbacks, logger });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { ManualClock } from "@bulrush/base";
 import type { SyncerType, Update } from "@bulrush/model";
+import { ManualClock } from "@bulrush/testkit";
 import type { Item, WatchEvent } from "../api/driver.ts";
 import { DatastoreError, type DatastoreErrorCode } from "../api/errors.ts";
 import { type ListStep, ScriptedDriver, type ScriptedStream, scriptedItem } from "./scripted-driver.ts";

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { compareStrings } from "@bulrush/base";
 import type { Problem } from "@bulrush/convert";
 import type { Resource } from "@bulrush/model";
-import { memoryLogger } from "@bulrush/service";
+import { recordingLogger } from "@bulrush/testkit";
 import type { Item } from "../api/driver.ts";
 import { scriptedItem } from "./scripted-driver.ts";
 import { harness, errorEvent } from "./syncer-harness.ts";
@@ -14,7 +14,7 @@ function policy(revision: string, selector: string, ingress: readonly object[] =
 
 test("an unreadable update of a known policy is held back and reported; the next good one goes out", async () => {
   const problems: string[][] = [];
-  const logger = memoryLogger();
+  const logger = recordingLogger();
   const onProblems = (list: readonly Problem[]) => problems.push(list.map((p) => p.effect ?? ""));
   const h = harness({ type: "felix", logger, onProblems });
   h.driver.lists.set("NetworkPolicy", [{ pages: [[policy("1", "a == 'b'")]], revision: "1" }]);

@@ -2,11 +2,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { hasCode } from "@bulrush/base";
 import { type Address, addressBytes, parseAddress } from "@bulrush/ip";
+import { kernelTests } from "@bulrush/testkit";
 import { NETLINK_NETFILTER, NLM_F } from "../message/header.ts";
 import type { MessageWriter } from "../message/message-writer.ts";
 import { writeNfgen } from "../message/nfgen.ts";
 import { NetlinkSocket } from "../socket/netlink-socket.ts";
-import { kernelTests } from "../testing/kernel-tests.ts";
 import type { Flow, FlowFilter } from "./flow.ts";
 import { openConntrack } from "./open-conntrack.ts";
 

@@ -3,9 +3,9 @@ import { execFileSync } from "node:child_process";
 import { createSocket } from "node:dgram";
 import { test } from "node:test";
 import { must } from "@bulrush/base";
+import { kernelTests, waitFor } from "@bulrush/testkit";
 import { hasErrno } from "../errors.ts";
 import { openRouteConnection } from "../route/open-route-connection.ts";
-import { kernelTests } from "../testing/kernel-tests.ts";
 import type { LogMonitor, LogPacket } from "./log-packet.ts";
 import { openLogMonitor } from "./open-log-monitor.ts";
 
@@ -22,11 +22,9 @@ interface Watch {
   readonly monitor: LogMonitor;
   readonly packets: LogPacket[];
   lost: number;
-  readonly until: (condition: () => boolean) => Promise<void>;
 }
 
 function watch(options: { readonly receiveBufferBytes?: number } = {}): Watch {
-  let check = (): void => {};
   const state: Watch = {
     packets: [],
     lost: 0,
@@ -35,21 +33,12 @@ function watch(options: { readonly receiveBufferBytes?: number } = {}): Watch {
       ...options,
       onPackets(packets) {
         state.packets.push(...packets);
-        check();
       },
       onLost() {
         state.lost++;
-        check();
       },
       onError: (error) => assert.fail(error),
     }),
-    until: (condition) =>
-      new Promise((resolve) => {
-        check = () => {
-          if (condition()) resolve();
-        };
-        check();
-      }),
   };
   return state;
 }
@@ -67,10 +56,10 @@ kernelTests(import.meta.filename, () => {
   };
 
   test("openLogMonitor() tells of packets of both families, by group and prefix", async () => {
-    const { monitor, packets, until } = watch();
+    const { monitor, packets } = watch();
     await send("127.0.0.1", 9);
     await send("::1", 10);
-    await until(() => packets.length >= 2);
+    await waitFor(() => packets.length >= 2);
     await monitor.close();
     const [first, second] = packets.map(({ sourcePort, ...rest }) => {
       assert.ok((sourcePort ?? 0) > 0);
@@ -109,9 +98,9 @@ kernelTests(import.meta.filename, () => {
     const state = watch({ receiveBufferBytes: 4096 });
     // Nobody reads while the event loop stands still: far more than the buffer holds.
     execFileSync("bash", ["-c", `for i in {1..${FLOOD}}; do echo x > /dev/udp/127.0.0.1/9; done`]);
-    await state.until(() => state.lost > 0);
+    await waitFor(() => state.lost > 0);
     await send("::1", 10);
-    await state.until(() => state.packets.some(({ group }) => group === 2));
+    await waitFor(() => state.packets.some(({ group }) => group === 2));
     assert.ok(state.packets.length < FLOOD);
     await state.monitor.close();
   });

@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { writeSync } from "node:fs";
 import { test } from "node:test";
 import { must } from "@bulrush/base";
+import { kernelTests } from "@bulrush/testkit";
 import { openRouteConnection } from "../route/open-route-connection.ts";
 import { bindFd, closeFd, openSocketFd, SOCKET } from "../system/socket-fd.ts";
 import { unhex } from "../testing/hex.ts";
-import { kernelTests } from "../testing/kernel-tests.ts";
 import { openAnnouncementWatch } from "./open-announcement-watch.ts";
 
 const ARP = "ffffffffffff 660102030405 0806 0001 0800 06 04 0001 660102030405";

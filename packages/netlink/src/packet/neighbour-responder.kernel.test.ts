@@ -3,12 +3,11 @@ import { execFileSync } from "node:child_process";
 import { after, before, describe, test } from "node:test";
 import { setTimeout as wait } from "node:timers/promises";
 import { hasCode, must } from "@bulrush/base";
+import { kernelTests, otherNamespace } from "@bulrush/testkit";
 import { openNamespace } from "../namespace.ts";
 import { openRouteConnection } from "../route/open-route-connection.ts";
 import type { RouteConnection } from "../route/route-connection.ts";
 import { closeFd } from "../system/socket-fd.ts";
-import { kernelTests } from "../testing/kernel-tests.ts";
-import { otherNamespace } from "../testing/other-namespace.ts";
 import { type NeighbourResponder, openNeighbourResponder } from "./open-neighbour-responder.ts";
 
 const HOST_MAC = "66:00:00:00:00:01";

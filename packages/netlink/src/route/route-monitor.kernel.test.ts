@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { must } from "@bulrush/base";
-import { kernelTests } from "../testing/kernel-tests.ts";
+import { kernelTests, waitFor } from "@bulrush/testkit";
 import { openRouteConnection } from "./open-route-connection.ts";
 import { openRouteMonitor } from "./open-route-monitor.ts";
 import type { RouteOperation } from "./operation.ts";
@@ -11,12 +11,9 @@ interface Watch {
   readonly events: RouteEvent[];
   readonly monitor: RouteMonitor;
   resyncs: number;
-  /** Resolves when `condition` holds; asked after each callback. */
-  readonly until: (condition: () => boolean) => Promise<void>;
 }
 
 function watch(groups: RouteMonitorOptions["groups"]): Watch {
-  let check = (): void => {};
   const state: Watch = {
     events: [],
     resyncs: 0,
@@ -24,21 +21,12 @@ function watch(groups: RouteMonitorOptions["groups"]): Watch {
       groups,
       onEvents: (events) => {
         state.events.push(...events);
-        check();
       },
       onResync: () => {
         state.resyncs++;
-        check();
       },
       onError: (error) => assert.fail(error),
     }),
-    until: (condition) =>
-      new Promise((resolve) => {
-        check = () => {
-          if (condition()) resolve();
-        };
-        check();
-      }),
   };
   return state;
 }
@@ -55,7 +43,7 @@ kernelTests(import.meta.filename, () => {
     connection.write({ kind: "add-neighbour", neighbour: { device, address: "10.0.0.1", mac: "66:00:00:00:00:01" } });
     connection.write({ kind: "delete-route", route: { destination: "10.0.0.1/32" } });
     connection.write({ kind: "delete-link", link: "v0" });
-    await watching.until(() => watching.events.some((event) => event.kind === "link-gone" && event.link.name === "v0"));
+    await waitFor(() => watching.events.some((event) => event.kind === "link-gone" && event.link.name === "v0"));
     const has = (match: (event: RouteEvent) => boolean): boolean => watching.events.some(match);
     assert.ok(has((event) => event.kind === "link" && event.link.name === "v0" && event.link.running));
     assert.ok(has((event) => event.kind === "address" && event.address.address === "192.0.2.1/32"));
@@ -94,9 +82,9 @@ kernelTests(import.meta.filename, () => {
       }),
     );
     assert.deepEqual(connection.apply(operations), []);
-    await watching.until(() => watching.resyncs > 0);
+    await waitFor(() => watching.resyncs > 0);
     connection.write({ kind: "add-route", route: { destination: "203.0.113.0/24", type: "blackhole" } });
-    await watching.until(() =>
+    await waitFor(() =>
       watching.events.some((event) => event.kind === "route" && event.route.destination === "203.0.113.0/24"),
     );
     await watching.monitor.close();

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import { hasCode } from "@bulrush/base";
+import { kernelTests } from "@bulrush/testkit";
 import { NetlinkError } from "../errors.ts";
 import { NETLINK_ROUTE, NLM_F } from "../message/header.ts";
 import { MessageWriter } from "../message/message-writer.ts";
 import { writeLinkBody } from "../route/link-codec.ts";
 import { openRouteConnection } from "../route/open-route-connection.ts";
-import { kernelTests } from "../testing/kernel-tests.ts";
 import { NetlinkSocket } from "./netlink-socket.ts";
 
 const RTM_GETLINK = 18;

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { must } from "@bulrush/base";
+import { kernelTests } from "@bulrush/testkit";
 import { isAlreadyExists, isNotFound } from "../errors.ts";
 import { openRouteConnection } from "../route/open-route-connection.ts";
 import type { RouteConnection } from "../route/route-connection.ts";
 import type { RoutingRule } from "../route/rule.ts";
-import { kernelTests } from "../testing/kernel-tests.ts";
 import { QDISC_INGRESS, QDISC_ROOT, type TokenBucket } from "./qdisc.ts";
 
 /** Runs with a device and an ifb that are gone afterwards. */

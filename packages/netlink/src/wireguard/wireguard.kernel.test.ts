@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { must } from "@bulrush/base";
+import { kernelTests } from "@bulrush/testkit";
 import { hasErrno, isNotFound } from "../errors.ts";
 import { openRouteConnection } from "../route/open-route-connection.ts";
-import { kernelTests } from "../testing/kernel-tests.ts";
 import { wireguardCompliance } from "../testing/wireguard-compliance.ts";
 import { openWireguard } from "./open-wireguard.ts";
 

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { test } from "node:test";
-import { kernelTests } from "@bulrush/netlink/testing";
 import { hasCode } from "@bulrush/base";
+import { kernelTests } from "@bulrush/testkit";
 import { NftError } from "../errors.ts";
 import type { SetShape, TableRef } from "../operation.ts";
 import { planTable } from "../plan/plan-table.ts";

@@ -1,5 +1,5 @@
 import { spawnSync } from "node:child_process";
-import { kernelTests } from "@bulrush/netlink/testing";
+import { kernelTests } from "@bulrush/testkit";
 import { Transaction } from "../transaction.ts";
 import { connectionCompliance } from "../testing/connection-compliance.ts";
 import { openNftConnection } from "./open-nft-connection.ts";

@@ -1,4 +1,4 @@
-import { kernelTests } from "@bulrush/netlink/testing";
+import { kernelTests } from "@bulrush/testkit";
 import { planCompliance } from "../testing/plan-compliance.ts";
 import { Transaction } from "../transaction.ts";
 import { openNftConnection } from "./open-nft-connection.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { test } from "node:test";
-import { kernelTests, skipWithoutDscp } from "@bulrush/netlink/testing";
+import { kernelTests, skipWithoutDscp } from "@bulrush/testkit";
 import { ruleKey } from "../compile/rule-key.ts";
 import { formatRuleset } from "../format/format-ruleset.ts";
 import { planTable } from "../plan/plan-table.ts";

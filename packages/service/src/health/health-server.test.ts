@@ -2,14 +2,14 @@ import assert from "node:assert/strict";
 import dns from "node:dns";
 import { createServer } from "node:net";
 import { test } from "node:test";
-import { ManualClock, systemClock } from "@bulrush/base";
-import { memoryLogger } from "../log/memory-logger.ts";
+import { systemClock } from "@bulrush/base";
+import { ManualClock, recordingLogger } from "@bulrush/testkit";
 import { HealthAggregator } from "./aggregator.ts";
 import { serveHealth } from "./health-server.ts";
 
 test("serveHealth() answers 204, 200 and 503 with words", async () => {
   const health = new HealthAggregator(new ManualClock());
-  const server = serveHealth({ health, host: "localhost", port: 0, clock: systemClock(), logger: memoryLogger() });
+  const server = serveHealth({ health, host: "localhost", port: 0, clock: systemClock(), logger: recordingLogger() });
   const { port } = await server.listening;
   const get = async (path: string): Promise<[number, string]> => {
     const response = await fetch(`http://localhost:${port}${path}`);
@@ -37,7 +37,7 @@ test("serveHealth() asks no resolver what localhost is", async (t) => {
   const { mock } = t.mock.method(dns, "lookup");
   const clock = systemClock();
   const health = new HealthAggregator(clock);
-  const server = serveHealth({ health, host: "localhost", port: 0, clock, logger: memoryLogger() });
+  const server = serveHealth({ health, host: "localhost", port: 0, clock, logger: recordingLogger() });
   const { address } = await server.listening;
   await server.close();
   assert.equal(address, "127.0.0.1");
@@ -51,7 +51,7 @@ test("serveHealth() tries again every second and says so once, when the port is 
   await new Promise<void>((resolve) => blocker.listen(0, host, resolve));
   const { port } = blocker.address() as { port: number };
   const clock = new ManualClock();
-  const logger = memoryLogger();
+  const logger = recordingLogger();
   const server = serveHealth({ health: new HealthAggregator(clock), host, port, clock, logger });
   const failed = async (): Promise<void> => {
     while (clock.pending === 0) await new Promise((resolve) => setImmediate(resolve));

@@ -1,16 +1,14 @@
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { ManualClock } from "@bulrush/base";
-import { memoryLogger } from "../log/memory-logger.ts";
 import { readSettingsFile } from "@bulrush/config";
+import { ManualClock, recordingLogger, tempDirectory } from "@bulrush/testkit";
 import { settle } from "./settle.ts";
 
 test("settle() tries every second until the settings are good, and says the same thing once", async () => {
   const clock = new ManualClock();
-  const logger = memoryLogger();
+  const logger = recordingLogger();
   const tries: string[] = [];
   const problems = [["a is bad", "b is bad"], ["a is bad", "b is bad"], ["b is bad"], [], []];
   let makes = 0;
@@ -38,15 +36,14 @@ test("settle() tries every second until the settings are good, and says the same
 
 test("settle() gives nothing when the signal comes first", async () => {
   const controller = new AbortController();
-  const options = { clock: new ManualClock(), logger: memoryLogger(), signal: controller.signal, onTry: () => {} };
+  const options = { clock: new ManualClock(), logger: recordingLogger(), signal: controller.signal, onTry: () => {} };
   const settled = settle({ ...options, read: () => ({ problems: ["bad"] }), make: () => 1 });
   controller.abort(new Error("stopped"));
   assert.equal(await settled, undefined);
 });
 
-test("readSettingsFile() takes a missing file for none, and names one that cannot be read", (t) => {
-  const directory = mkdtempSync(join(tmpdir(), "bulrush-settings-"));
-  t.after(() => rmSync(directory, { recursive: true }));
+test("readSettingsFile() takes a missing file for none, and names one that cannot be read", () => {
+  const directory = tempDirectory();
   const path = join(directory, "a.cfg");
   assert.deepEqual(readSettingsFile(path), { text: undefined, problems: [] });
   writeFileSync(path, "A = 1\n");

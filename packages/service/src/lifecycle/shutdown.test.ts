@@ -1,14 +1,13 @@
 import assert from "node:assert/strict";
 import { EventEmitter } from "node:events";
 import { test } from "node:test";
-import { ManualClock } from "@bulrush/base";
-import { memoryLogger, type MemoryLogger } from "../log/memory-logger.ts";
+import { ManualClock, recordingLogger, type RecordingLogger } from "@bulrush/testkit";
 import { createShutdown, type Shutdown } from "./shutdown.ts";
 
-function make(): { shutdown: Shutdown; signals: EventEmitter; clock: ManualClock; logger: MemoryLogger } {
+function make(): { shutdown: Shutdown; signals: EventEmitter; clock: ManualClock; logger: RecordingLogger } {
   const signals = new EventEmitter();
   const clock = new ManualClock();
-  const logger = memoryLogger();
+  const logger = recordingLogger();
   return { shutdown: createShutdown({ logger, clock, timeoutMs: 5000, signals }), signals, clock, logger };
 }
 

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { CodedError } from "@bulrush/base";
+import { tempDirectory } from "@bulrush/testkit";
 import { createLogger, type RootLogger } from "./create-logger.ts";
 import type { LogLevel } from "./logger.ts";
 
@@ -87,22 +87,18 @@ test("fields are cleaned: errors, maps, secrets, depth, cycles", () => {
 });
 
 test("createLogger() appends to a file and closes it", () => {
-  const directory = mkdtempSync(join(tmpdir(), "bulrush-log-"));
-  try {
-    const path = join(directory, "x.log");
-    for (const message of ["First", "Second"]) {
-      const logger = createLogger({ program: "test", outputs: [{ to: { file: path }, level: "info" }] });
-      logger.info(message);
-      logger.close();
-    }
-    const lines = readFileSync(path, "utf8").trimEnd().split("\n");
-    assert.deepEqual(
-      lines.map((line) => (JSON.parse(line) as { msg: string }).msg),
-      ["First", "Second"],
-    );
-  } finally {
-    rmSync(directory, { recursive: true });
+  const directory = tempDirectory();
+  const path = join(directory, "x.log");
+  for (const message of ["First", "Second"]) {
+    const logger = createLogger({ program: "test", outputs: [{ to: { file: path }, level: "info" }] });
+    logger.info(message);
+    logger.close();
   }
+  const lines = readFileSync(path, "utf8").trimEnd().split("\n");
+  assert.deepEqual(
+    lines.map((line) => (JSON.parse(line) as { msg: string }).msg),
+    ["First", "Second"],
+  );
 });
 
 test("createLogger() throws with the path, when the file cannot be opened", () => {

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { execFileSync, spawnSync } from "node:child_process";
-import { closeSync, constants, mkdtempSync, openSync, readSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { closeSync, constants, openSync, readSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
+import { tempDirectory } from "@bulrush/testkit";
 import { LogSink } from "./log-sink.ts";
 
 test("a disk that is full neither holds up who writes, flushes and closes, nor the end of the process", () => {
@@ -35,7 +35,7 @@ test("lines that nothing takes are dropped beyond 1 MiB", () => {
 });
 
 test("what waits is written once somebody takes it, though 1 MiB has come since", { timeout: 300_000 }, async () => {
-  const directory = mkdtempSync(join(tmpdir(), "bulrush-log-"));
+  const directory = tempDirectory();
   const path = join(directory, "pipe");
   execFileSync("mkfifo", [path]);
   const open = (flags: number): number => openSync(path, flags | constants.O_NONBLOCK);
@@ -65,12 +65,11 @@ test("what waits is written once somebody takes it, though 1 MiB has come since"
   } finally {
     sink.close();
     closeSync(reader);
-    rmSync(directory, { recursive: true });
   }
 });
 
 test("a reader that is slow gets all lines, in order", async () => {
-  const directory = mkdtempSync(join(tmpdir(), "bulrush-log-"));
+  const directory = tempDirectory();
   const path = join(directory, "pipe");
   execFileSync("mkfifo", [path]);
   const reader = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
@@ -94,6 +93,5 @@ test("a reader that is slow gets all lines, in order", async () => {
   } finally {
     sink.close();
     closeSync(reader);
-    rmSync(directory, { recursive: true });
   }
 });

@@ -1,16 +1,14 @@
 import assert from "node:assert/strict";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { after, test } from "node:test";
+import { test } from "node:test";
 import type { LoadedConfig } from "@bulrush/config";
-import { memoryLogger } from "./memory-logger.ts";
+import { recordingLogger, tempDirectory } from "@bulrush/testkit";
 import { liveLog } from "./live-log.ts";
 import { type LogSettings, openLog } from "./open-log.ts";
 import { switchableLogger } from "./switchable-logger.ts";
 
-const directory = mkdtempSync(join(tmpdir(), "bulrush-log-"));
-after(() => rmSync(directory, { recursive: true }));
+const directory = tempDirectory();
 
 function loaded(values: Partial<LogSettings>, isAskedFor = false): LoadedConfig<LogSettings> {
   return {
@@ -30,7 +28,7 @@ function loaded(values: Partial<LogSettings>, isAskedFor = false): LoadedConfig<
 
 test("openLog() writes from the severity on into the file", () => {
   const path = join(directory, "a.log");
-  const log = openLog("p", loaded({ LogFilePath: path, LogSeverityFile: "WARNING" }), memoryLogger());
+  const log = openLog("p", loaded({ LogFilePath: path, LogSeverityFile: "WARNING" }), recordingLogger());
   log.info("Too little");
   log.warn("Enough");
   log.close();
@@ -38,7 +36,7 @@ test("openLog() writes from the severity on into the file", () => {
 });
 
 test("openLog() goes without a default file that cannot be opened, and says so", () => {
-  const early = memoryLogger();
+  const early = recordingLogger();
   openLog("p", loaded({ LogFilePath: join(directory, "missing", "a.log") }), early).close();
   assert.deepEqual(
     early.records.map(({ message }) => message),
@@ -48,13 +46,15 @@ test("openLog() goes without a default file that cannot be opened, and says so",
 
 test("openLog() throws where the file was asked for", () => {
   const path = join(directory, "missing", "a.log");
-  assert.throws(() => openLog("p", loaded({ LogFilePath: path }, true), memoryLogger()), { code: "SERVICE_LOG_FILE" });
+  assert.throws(() => openLog("p", loaded({ LogFilePath: path }, true), recordingLogger()), {
+    code: "SERVICE_LOG_FILE",
+  });
 });
 
 test("liveLog() follows its settings, keeps what was counted, and the old log where the new one cannot be opened", () => {
   const path = join(directory, "live.log");
   const first = loaded({ LogFilePath: path, LogSeverityFile: "ERROR" }, true);
-  const logger = switchableLogger(memoryLogger());
+  const logger = switchableLogger(recordingLogger());
   const child = logger.child({ part: "x" });
   const live = liveLog("p", logger, { log: openLog("p", first, logger), loaded: first });
   child.info("Too little");

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { memoryLogger } from "./memory-logger.ts";
+import { recordingLogger } from "@bulrush/testkit";
 import { switchableLogger } from "./switchable-logger.ts";
 
 test("switchableLogger() sends later lines to the new logger, also those of older children", () => {
-  const early = memoryLogger();
-  const late = memoryLogger();
+  const early = recordingLogger();
+  const late = recordingLogger();
   const logger = switchableLogger(early);
   const child = logger.child({ part: "a" }).child({ peer: "b" });
   logger.info("One");

@@ -1,25 +1,23 @@
 import assert from "node:assert/strict";
-import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { copyFileSync, readFileSync, writeFileSync } from "node:fs";
 import { get } from "node:https";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { after, test } from "node:test";
+import { test } from "node:test";
 import type { TLSSocket } from "node:tls";
 import { messageOf, systemClock } from "@bulrush/base";
+import { recordingLogger, tempDirectory } from "@bulrush/testkit";
 import type { ClientAuthMode } from "../http/tls.ts";
-import { memoryLogger } from "../log/memory-logger.ts";
 import { serveMetrics } from "./metrics-server.ts";
 import { createMetrics } from "./prometheus.ts";
 
 const TESTDATA = join(import.meta.dirname, "../../testdata");
 const data = (name: string): string => join(TESTDATA, name);
-const directory = mkdtempSync(join(tmpdir(), "bulrush-metrics-"));
-after(() => rmSync(directory, { recursive: true }));
+const directory = tempDirectory();
 
 function start(clientAuth: ClientAuthMode, files = { keyFile: data("server.key"), certFile: data("server.pem") }) {
   const metrics = createMetrics();
   metrics.counter({ name: "x_total", help: "x" }).inc();
-  const logger = memoryLogger();
+  const logger = recordingLogger();
   const tls = { ...files, caFile: data("ca.pem"), clientAuth };
   return { logger, server: serveMetrics({ metrics, host: "localhost", port: 0, tls, clock: systemClock(), logger }) };
 }
@@ -46,7 +44,7 @@ function scrape(
 test("serveMetrics() serves the page over plain HTTP", async () => {
   const metrics = createMetrics();
   metrics.counter({ name: "x_total", help: "x" }).inc();
-  const server = serveMetrics({ metrics, host: "localhost", port: 0, clock: systemClock(), logger: memoryLogger() });
+  const server = serveMetrics({ metrics, host: "localhost", port: 0, clock: systemClock(), logger: recordingLogger() });
   const { port } = await server.listening;
   try {
     const response = await fetch(`http://localhost:${port}/metrics`);

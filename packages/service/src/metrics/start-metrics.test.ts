@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ManualClock } from "@bulrush/base";
-import { memoryLogger } from "../log/memory-logger.ts";
+import { ManualClock, recordingLogger } from "@bulrush/testkit";
 import { type MetricsSettings, startMetrics } from "./start-metrics.ts";
 
 const SETTINGS: MetricsSettings = {
@@ -19,7 +18,7 @@ const SETTINGS: MetricsSettings = {
 const settled = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 function start(change: Partial<MetricsSettings>): ReturnType<typeof startMetrics> & { readonly said: () => string[] } {
-  const logger = memoryLogger();
+  const logger = recordingLogger();
   const started = startMetrics({ ...SETTINGS, ...change }, { clock: new ManualClock(), logger });
   return { ...started, said: () => logger.records.map(({ message }) => message) };
 }

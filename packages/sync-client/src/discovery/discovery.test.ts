@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ManualClock } from "@bulrush/base";
 import type { EndpointSliceResource } from "@bulrush/model";
+import { ManualClock } from "@bulrush/testkit";
 import { formatServerAddress, type ServerAddress } from "../server-address.ts";
 import { addressServers } from "./address-servers.ts";
 import { type ServiceServers, serviceServers, type SliceEvent } from "./service-servers.ts";

@@ -4,20 +4,18 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import { createServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
-import { after, before, test, type TestContext } from "node:test";
-import { ManualClock } from "@bulrush/base";
-import { Authority, type Pair } from "../testing/certificates.ts";
+import { before, test, type TestContext } from "node:test";
+import { CertificateAuthority, type Identity, ManualClock } from "@bulrush/testkit";
 import { inClusterSlices } from "./in-cluster-slices.ts";
 import type { SliceEvent, SliceFeed } from "./service-servers.ts";
 
-let authority: Authority;
-let pair: Pair;
+let authority: CertificateAuthority;
+let pair: Identity;
 before(() => {
-  authority = new Authority("cluster");
-  pair = authority.issue({ commonName: "kube-apiserver", ip: "127.0.0.1" });
-  writeFileSync(join(authority.folder, "ca.crt"), authority.ca);
+  authority = new CertificateAuthority("cluster");
+  pair = authority.issue({ commonName: "kube-apiserver", ips: ["127.0.0.1"] });
+  writeFileSync(join(authority.directory, "ca.crt"), authority.ca);
 });
-after(() => authority.remove());
 
 interface Scene {
   readonly feed: SliceFeed;
@@ -39,12 +37,12 @@ async function serve(
     server.closeAllConnections();
     server.close();
   });
-  writeFileSync(join(authority.folder, "token"), "secret-1\n");
+  writeFileSync(join(authority.directory, "token"), "secret-1\n");
   const clock = new ManualClock();
   const feed = inClusterSlices({
     host: "127.0.0.1",
     port: String((server.address() as AddressInfo).port),
-    directory: authority.folder,
+    directory: authority.directory,
     namespace: "kube-system",
     serviceName: "calico-typha",
     clock,
@@ -72,7 +70,7 @@ test("inClusterSlices() lists the slices of the Service with the pod's token, wh
   const { feed, seen } = await serve(t, (_, response) => void response.end(JSON.stringify(list)));
   const { slices, revision } = await feed.list(signal);
   assert.deepEqual([slices.map(({ metadata }) => metadata.name), revision], [["a"], "42"]);
-  writeFileSync(join(authority.folder, "token"), "secret-2\n");
+  writeFileSync(join(authority.directory, "token"), "secret-2\n");
   await feed.list(signal);
   assert.deepEqual(
     seen.map(({ headers }) => headers.authorization),
@@ -127,11 +125,10 @@ test("inClusterSlices() gives a watch up that is silent for longer than the serv
 
 test("inClusterSlices() fails where the pod has no account, and does not trust another CA", async (t) => {
   const { feed } = await serve(t, (_, response) => void response.end("{}"));
-  const foreign = new Authority("foreign");
-  t.after(() => foreign.remove());
-  writeFileSync(join(authority.folder, "ca.crt"), foreign.ca);
+  const foreign = new CertificateAuthority("foreign");
+  writeFileSync(join(authority.directory, "ca.crt"), foreign.ca);
   await assert.rejects(feed.list(signal), { code: /UNABLE_TO|SELF_SIGNED/ });
-  writeFileSync(join(authority.folder, "ca.crt"), authority.ca);
+  writeFileSync(join(authority.directory, "ca.crt"), authority.ca);
   const options = { host: "127.0.0.1", port: "1", namespace: "n", serviceName: "s", clock: new ManualClock() };
   await assert.rejects(inClusterSlices({ ...options, directory: "/nonexistent" }).list(signal), { code: "ENOENT" });
 });

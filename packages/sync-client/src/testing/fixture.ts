@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
-import { ManualClock } from "@bulrush/base";
 import type { KV, ServerMessage, Welcome } from "@bulrush/proto";
+import { ManualClock, waitFor } from "@bulrush/testkit";
 import { createSyncClient } from "../client.ts";
 import type { HeldState, SyncClient, SyncClientOptions } from "../options.ts";
 import type { ServerAddress } from "../server-address.ts";
 import { Recorder } from "./recorder.ts";
-import { type Peer, type ScriptedServer, until } from "./scripted-server.ts";
+import type { Peer, ScriptedServer } from "./scripted-server.ts";
 
 /** For tests: a client with a clock that stands still and callbacks that write down. */
 export interface Fixture {
@@ -41,7 +41,7 @@ export function startClient(
  * while a socket is at work: that would be a time-out.
  */
 export async function waitOut({ client, clock }: Fixture): Promise<number> {
-  await until(() => client.state().phase === "waiting", "the client waits");
+  await waitFor("the client waits", () => client.state().phase === "waiting");
   const startMs = clock.nowMs();
   const { failures } = client.state().counts;
   // A dial that fails at once may be over before this looks again.
@@ -98,7 +98,7 @@ export async function sync(fixture: Fixture, server: ScriptedServer): Promise<Pe
   await peer.next("hello");
   peer.send(welcome(), ...snapshotOf(10, [kv("a"), kv("b")]), IN_SYNC);
   const { recorder } = fixture;
-  await until(() => recorder.calls.includes("in-sync"), "the client is in sync");
+  await waitFor("the client is in sync", () => recorder.calls.includes("in-sync"));
   assert.deepEqual(recorder.take(), ["resync", "+a", "+b", "in-sync", "#"]);
   return peer;
 }

@@ -1,5 +1,4 @@
 import type { SyncStatus, Update } from "@bulrush/model";
-import type { LogFields, Logger } from "@bulrush/service";
 import type { SyncClientCallbacks } from "../options.ts";
 
 /** For tests: callbacks that write down what they get, in short form: `+path` new, `~path` updated, `-path` deleted. */
@@ -35,23 +34,5 @@ export class Recorder implements SyncClientCallbacks {
   /** What came since the last call. */
   take(): string[] {
     return this.calls.splice(0);
-  }
-}
-
-/** For tests: a logger that keeps its warnings. */
-export class WarningLog implements Logger {
-  readonly warnings: { readonly message: string; readonly fields: LogFields | undefined }[] = [];
-  debug(): void {}
-  info(): void {}
-  warn(message: string, fields?: LogFields): void {
-    this.warnings.push({ message, fields });
-  }
-  error(): void {}
-  fatal(): void {}
-  child(): Logger {
-    return this;
-  }
-  isEnabled(): boolean {
-    return true;
   }
 }

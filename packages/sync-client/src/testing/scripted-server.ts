@@ -125,12 +125,3 @@ class Mailbox<T> {
     });
   }
 }
-
-/** Lets sockets work until `condition` holds. */
-export async function until(condition: () => boolean, what: string): Promise<void> {
-  const endMs = performance.now() + LIMIT_MS;
-  while (!condition()) {
-    assert.ok(performance.now() < endMs, `Waited in vain until ${what}`);
-    await new Promise((resolve) => setImmediate(resolve));
-  }
-}

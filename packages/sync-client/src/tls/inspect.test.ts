@@ -1,25 +1,21 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { after, before, test } from "node:test";
+import { before, test } from "node:test";
 import { systemClock } from "@bulrush/base";
-import { Authority, type Pair } from "../testing/certificates.ts";
+import { CertificateAuthority, type Identity } from "@bulrush/testkit";
 import { ScriptedServer } from "../testing/scripted-server.ts";
 import type { TLSMaterial } from "../tls.ts";
 import { inspectFiles, type TLSFinding } from "./inspect-files.ts";
 import { identityFinding, inspectServer } from "./inspect-server.ts";
 
-let ours: Authority;
-let foreign: Authority;
-let client: Pair;
+let ours: CertificateAuthority;
+let foreign: CertificateAuthority;
+let client: Identity;
 before(() => {
-  ours = new Authority("ours");
-  foreign = new Authority("foreign");
+  ours = new CertificateAuthority("ours");
+  foreign = new CertificateAuthority("foreign");
   client = ours.issue({ commonName: "typha-client" });
-});
-after(() => {
-  ours.remove();
-  foreign.remove();
 });
 
 /** What does not hold, as "side rule: detail". */
@@ -40,7 +36,7 @@ test("inspectFiles() finds nothing wrong with good files, and says until when th
 test("inspectFiles() names the file, the rule and the date of what is wrong", async () => {
   const expired = ours.issue({ commonName: "old", isExpired: true });
   const other = foreign.issue({ commonName: "stranger" });
-  const empty = join(ours.folder, "empty.pem");
+  const empty = join(ours.directory, "empty.pem");
   writeFileSync(empty, "nothing\n");
   const rows: readonly [caFile: string, certFile: string, keyFile: string, want: readonly RegExp[]][] = [
     [
@@ -77,7 +73,7 @@ test("inspectFiles() names the file, the rule and the date of what is wrong", as
 
 async function inspect(
   t: { after(end: () => Promise<void>): void },
-  pair: Pair,
+  pair: Identity,
   tls: Partial<TLSMaterial> = {},
   silenceMs = 30_000,
 ) {
@@ -97,7 +93,7 @@ test("inspectServer() finds nothing wrong with a good server that says nothing a
 });
 
 test("inspectServer() tells what is wrong with the server's certificate", async (t) => {
-  const rows: readonly [pair: Pair, tls: Partial<TLSMaterial>, want: RegExp][] = [
+  const rows: readonly [pair: Identity, tls: Partial<TLSMaterial>, want: RegExp][] = [
     [
       ours.issue({ commonName: "other" }),
       {},

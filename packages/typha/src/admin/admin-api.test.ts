@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { get, type IncomingHttpHeaders, type IncomingMessage, request } from "node:http";
 import { get as getSecure } from "node:https";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { connect, type ConnectionOptions } from "node:tls";
 import { hasCode } from "@bulrush/base";
 import { decodeServerMessage, type KV, type ServerMessage } from "@bulrush/proto";
+import { tempDirectory } from "@bulrush/testkit";
 import { certificateFile, clientTls } from "../testing/websocket-client.ts";
 import { type AdminApiOptions, serveAdminApi } from "./admin-api.ts";
 import { readConsole } from "./console-files.ts";
@@ -282,13 +282,12 @@ test("serveAdminApi() says what the limit would be, as the server works it out",
   await api.close();
 });
 
-test("serveAdminApi() serves the console that it is given, which may load nothing from elsewhere", async (t) => {
+test("serveAdminApi() serves the console that it is given, which may load nothing from elsewhere", async () => {
   const none = await serveAdminApi(OPTIONS);
   const without = await fetchRaw(none.address.port, "/");
   assert.deepEqual([without.code, String(without.body).includes("TYPHA_CONSOLEDIR")], [404, true]);
   await none.close();
-  const directory = mkdtempSync(join(tmpdir(), "bulrush-console-"));
-  t.after(() => rmSync(directory, { recursive: true }));
+  const directory = tempDirectory();
   assert.throws(() => readConsole(directory), /index\.html/);
   for (const name of ["index.html", "console.css", "console.js", "graph-worker.js"])
     writeFileSync(join(directory, name), `the ${name}`);

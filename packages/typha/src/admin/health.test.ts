@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ManualClock } from "@bulrush/base";
 import { HealthAggregator } from "@bulrush/service";
 import type { KindReport } from "@bulrush/datastore";
+import { ManualClock } from "@bulrush/testkit";
 import type { Pipeline } from "../pipeline/pipeline.ts";
 import { TyphaHealth } from "./health.ts";
 

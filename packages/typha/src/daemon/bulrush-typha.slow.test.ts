@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
 import { randomInt } from "node:crypto";
 import { once } from "node:events";
-import { mkdtempSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { readFileSync, renameSync, statSync, writeFileSync } from "node:fs";
 import { get } from "node:http";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { test, type TestContext } from "node:test";
+import { tempDirectory } from "@bulrush/testkit";
 import { dial, testHello } from "../testing/websocket-client.ts";
 
 const BIN = new URL("../../bin/bulrush-typha.ts", import.meta.url).pathname;
@@ -61,7 +61,7 @@ function startDaemon(
   file: string,
   env: (directory: string) => Readonly<Record<string, string>> = () => ({}),
 ): Daemon {
-  const directory = mkdtempSync(join(tmpdir(), "typha-daemon-"));
+  const directory = tempDirectory();
   writeFileSync(join(directory, "typha.cfg"), file);
   const child = spawn(
     process.execPath,
@@ -85,7 +85,6 @@ function startDaemon(
   );
   t.after(() => {
     child.kill("SIGKILL");
-    rmSync(directory, { recursive: true });
   });
   const lines: Line[] = [];
   const waiters = new Set<() => void>();

@@ -1,21 +1,21 @@
 import assert from "node:assert/strict";
 import { EventEmitter } from "node:events";
 import { test } from "node:test";
-import { ManualClock } from "@bulrush/base";
-import { memoryLogger, type SignalSource } from "@bulrush/service";
+import type { SignalSource } from "@bulrush/service";
+import { ManualClock, recordingLogger } from "@bulrush/testkit";
 import { writeHeapProfileOnSignal } from "./heap-profile.ts";
 
 interface Scene {
   readonly signals: EventEmitter;
   readonly written: string[];
-  readonly logger: ReturnType<typeof memoryLogger>;
+  readonly logger: ReturnType<typeof recordingLogger>;
   readonly stop: () => void;
 }
 
 function scene(path: string, fail?: Error): Scene {
   const signals = new EventEmitter();
   const written: string[] = [];
-  const logger = memoryLogger();
+  const logger = recordingLogger();
   const stop = writeHeapProfileOnSignal({
     path,
     clock: new ManualClock(new Date(2026, 10, 3, 4, 5, 6).getTime()),

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ManualClock } from "@bulrush/base";
+import { ManualClock } from "@bulrush/testkit";
 import { SnapshotCache } from "../cache/snapshot-cache.ts";
 import { encodeText } from "../testing/text-frames.ts";
 import { settingUpdate } from "../testing/updates.ts";

@@ -1,8 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ManualClock } from "@bulrush/base";
 import { DatastoreError, type DatastoreErrorCode, type DatastoreWriter, type StoredResource } from "@bulrush/datastore";
-import { memoryLogger } from "@bulrush/service";
+import { ManualClock, recordingLogger } from "@bulrush/testkit";
 import { DatastoreStart, type DatastoreStartOptions } from "./datastore-start.ts";
 
 const INFORMATION = {
@@ -59,7 +58,7 @@ function run(store: FakeStore, mode: DatastoreStartOptions["mode"]): (afterMs?: 
     mode,
     writer: store.writer,
     clock,
-    logger: memoryLogger(),
+    logger: recordingLogger(),
     newGuid: () => "0123",
     onProblem: (problem) => (state = { ...state, problem }),
   });

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ManualClock } from "@bulrush/base";
 import type { SyncerCallbacks } from "@bulrush/model";
 import { createMetrics, silentLogger } from "@bulrush/service";
+import { ManualClock } from "@bulrush/testkit";
 import { settingUpdate } from "../testing/updates.ts";
 import { createPipelineMetrics } from "./pipeline-metrics.ts";
 import { Pipeline } from "./pipeline.ts";

@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ManualClock } from "@bulrush/base";
 import {
   type DatastoreDriver,
   DatastoreError,
@@ -8,6 +7,7 @@ import {
   type ListPage,
   type WatchEvent,
 } from "@bulrush/datastore";
+import { ManualClock } from "@bulrush/testkit";
 import { ReachedRevision } from "./reached-revision.ts";
 
 /** A driver that lists at one revision (or fails with a code), and then tells these events and ends. */

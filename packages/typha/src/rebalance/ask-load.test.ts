@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { get } from "node:https";
 import { after, test } from "node:test";
 import { systemClock } from "@bulrush/base";
-import { testRandom } from "@bulrush/base/testing";
-import { createMetrics, type MemoryLogger, memoryLogger } from "@bulrush/service";
+import { createMetrics } from "@bulrush/service";
+import { type RecordingLogger, recordingLogger, testRandom } from "@bulrush/testkit";
 import { LimitedLog } from "../server/limited-log.ts";
 import { SyncListener } from "../server/listener.ts";
 import { createServerMetrics } from "../server/server-metrics.ts";
@@ -14,7 +14,7 @@ import type { ServerLoad } from "./server-load.ts";
 
 const LOAD: ServerLoad = { instance: "i", streams: 7, types: { felix: 7 }, limit: 400, takesClients: true };
 const listeners: SyncListener[] = [];
-const loggers: MemoryLogger[] = [];
+const loggers: RecordingLogger[] = [];
 after(() => {
   for (const listener of listeners) listener.close();
 });
@@ -33,7 +33,7 @@ async function serve(
   answer?: (reserve: string | undefined) => string,
 ): Promise<string> {
   const clock = systemClock();
-  const logger = memoryLogger();
+  const logger = recordingLogger();
   loggers.push(logger);
   const listener = new SyncListener({
     host: "127.0.0.1",

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { ManualClock } from "@bulrush/testkit";
 import fc from "fast-check";
-import { ManualClock, seededRandom } from "@bulrush/base";
+import { seededRandom } from "@bulrush/base";
 import { silentLogger } from "@bulrush/service";
 import { SimulatedFleet } from "../testing/simulated-fleet.ts";
 import { Balancer, type BalancerSettings } from "./balancer.ts";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Server, Socket } from "node:net";
 import { test, type TestContext } from "node:test";
-import { ManualClock } from "@bulrush/base";
+import { ManualClock } from "@bulrush/testkit";
 import { AcceptProbe } from "./accept-probe.ts";
 
 interface Scene {

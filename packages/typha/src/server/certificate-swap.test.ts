@@ -1,9 +1,8 @@
 import assert from "node:assert/strict";
-import { copyFileSync, mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { copyFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { ManualClock } from "@bulrush/base";
+import { ManualClock, tempDirectory } from "@bulrush/testkit";
 import { type Served, serve } from "../testing/listening-server.ts";
 import { settingUpdate } from "../testing/updates.ts";
 import { certificateFile, clientTls, dial, type TestClient, testHello } from "../testing/websocket-client.ts";
@@ -71,9 +70,8 @@ class Load {
   }
 }
 
-test("certificates swapped under load: no stream breaks, newcomers get the new ones, bad ones are refused and named", async (t) => {
-  const directory = mkdtempSync(join(tmpdir(), "typha-swap-"));
-  t.after(() => rmSync(directory, { recursive: true }));
+test("certificates swapped under load: no stream breaks, newcomers get the new ones, bad ones are refused and named", async () => {
+  const directory = tempDirectory();
   const file = (name: string): string => join(directory, name);
   for (const name of ["server.key", "server.crt", "ca.crt"]) copyFileSync(certificateFile(name), file(name));
   const clock = new ManualClock(Date.now());

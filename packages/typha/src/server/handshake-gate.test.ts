@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ManualClock } from "@bulrush/base";
+import { ManualClock } from "@bulrush/testkit";
 import { type GatePass, HandshakeGate } from "./handshake-gate.ts";
 
 /** Enters so many, and notes in which order they start. */

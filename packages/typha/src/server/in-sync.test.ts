@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
-import { ManualClock } from "@bulrush/base";
 import type { SyncStatus } from "@bulrush/model";
 import { BucketDigests, bucketCountFor, type Hello, hashValue } from "@bulrush/proto";
+import { ManualClock } from "@bulrush/testkit";
 import fc from "fast-check";
 import { FakeTransport } from "../testing/fake-transport.ts";
 import { memoryServer } from "../testing/memory-server.ts";

@@ -1,16 +1,21 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { copyFileSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { copyFileSync, writeFileSync } from "node:fs";
 import { connect, type Socket } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { setInterval } from "node:timers/promises";
 import { connect as tlsConnect, type TLSSocket } from "node:tls";
-import { ManualClock, systemClock } from "@bulrush/base";
-import { testRandom } from "@bulrush/base/testing";
+import { systemClock } from "@bulrush/base";
 import { encodeMessage, type IdentityRule, SYNC_SUBPROTOCOL } from "@bulrush/proto";
-import { createMetrics, type MemoryLogger, memoryLogger } from "@bulrush/service";
+import { createMetrics } from "@bulrush/service";
+import {
+  ManualClock,
+  type RecordingLogger,
+  recordingLogger,
+  tempDirectory,
+  testRandom,
+  waitFor,
+} from "@bulrush/testkit";
 import { serve } from "../testing/listening-server.ts";
 import { settingUpdate } from "../testing/updates.ts";
 import { certificateFile, clientTls, dial, testHello } from "../testing/websocket-client.ts";
@@ -23,7 +28,7 @@ const URI = "spiffe://cluster/typha-client";
 /** For clients that do not answer while hours pass. */
 const NO_PINGS: Partial<SyncServerSettings> = { pingIntervalMs: 1e9 };
 
-function warnings(logger: MemoryLogger): string[] {
+function warnings(logger: RecordingLogger): string[] {
   return logger.records
     .filter(({ level }) => level === "warn")
     .map(({ message, fields }) => `${message}: ${String(fields["reason"])}`);
@@ -199,7 +204,7 @@ test("SyncListener takes a message that comes in fragments, and hello bytes righ
 
 test("SyncListener reports what keeps it from listening and goes on trying", async () => {
   const first = await serve(undefined);
-  const logger = memoryLogger();
+  const logger = recordingLogger();
   const clock = systemClock();
   const metrics = createMetrics();
   const second = new SyncListener({
@@ -238,7 +243,7 @@ test("SyncListener names the file that spoils TLS", async () => {
     handshakeTimeoutMs: 1000,
     clock: systemClock(),
     random: testRandom,
-    logger: memoryLogger(),
+    logger: recordingLogger(),
     log: server.log,
     metrics: createServerMetrics(createMetrics()),
     onAccepted: () => {},
@@ -276,20 +281,14 @@ async function shownName(port: number): Promise<string> {
   return name;
 }
 
-test("SyncListener takes new certificates for new connections, and keeps the old ones where the new are bad", async (t) => {
-  const directory = mkdtempSync(join(tmpdir(), "typha-tls-"));
-  t.after(() => rmSync(directory, { recursive: true }));
+test("SyncListener takes new certificates for new connections, and keeps the old ones where the new are bad", async () => {
+  const directory = tempDirectory();
   const file = (name: string): string => join(directory, name);
   for (const name of ["server.key", "server.crt", "ca.crt"]) copyFileSync(certificateFile(name), file(name));
   const clock = new ManualClock(Date.now());
   const { port, cache, logger, listener, metrics } = await serve({ commonName: "typha-client" }, NO_PINGS, clock, file);
   // The reloader sets its next timer only after a real file read, so time has to keep advancing.
-  const reloadUntil = async (done: () => boolean): Promise<void> => {
-    for await (const _ of setInterval(10, undefined, { signal: t.signal })) {
-      if (done()) return;
-      await clock.advance(10_000);
-    }
-  };
+  const reloadUntil = (done: () => boolean) => waitFor(done, { intervalMs: 10, onRetry: () => clock.advance(10_000) });
   const said = (text: string) => (): boolean => logger.records.some(({ message }) => message.startsWith(text));
   const old = dial(port, clientTls("client-cn"), testHello("old"));
   await old.next("status");

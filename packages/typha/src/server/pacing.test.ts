@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ManualClock } from "@bulrush/base";
+import { ManualClock } from "@bulrush/testkit";
 import { FakeTransport } from "../testing/fake-transport.ts";
 import { memoryServer } from "../testing/memory-server.ts";
 import { testHello } from "../testing/websocket-client.ts";

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";
 import { test } from "node:test";
-import { ManualClock } from "@bulrush/base";
 import { BucketDigests, encodeMessage, frameMessage, hashValue, type Hello } from "@bulrush/proto";
 import type { SyncStatus } from "@bulrush/model";
-import { createMetrics, memoryLogger } from "@bulrush/service";
+import { createMetrics } from "@bulrush/service";
+import { ManualClock, recordingLogger } from "@bulrush/testkit";
 import { SnapshotCache } from "../cache/snapshot-cache.ts";
 import type { Reached } from "../pipeline/reached-revision.ts";
 import { FakeTransport } from "../testing/fake-transport.ts";
@@ -27,7 +27,7 @@ for (const name of readdirSync(DIRECTORY).filter((file) => file.startsWith("sess
 /** A server with fake clients; commands as in the transcripts. */
 class World {
   readonly clock: ManualClock = new ManualClock(1_000_000);
-  readonly logger = memoryLogger();
+  readonly logger = recordingLogger();
   readonly metrics = createMetrics();
   readonly cache: SnapshotCache;
   server: SyncServer;

@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import type { AddressInfo } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { after, test } from "node:test";
+import { test } from "node:test";
 import { connect, createServer, type TLSSocket } from "node:tls";
 import type { IdentityRule } from "@bulrush/proto";
+import { tempDirectory } from "@bulrush/testkit";
 import { certificateFile } from "../testing/websocket-client.ts";
 import { clientCertificateProblem } from "./client-identity.ts";
 import { checkTlsFiles, tlsServerOptions } from "./tls-material.ts";
@@ -24,8 +24,7 @@ const RULES: readonly IdentityRule[] = [
   { commonName: "another", uri: GOOD_URI },
 ];
 
-const folder = mkdtempSync(join(tmpdir(), "bulrush-tls-matrix-"));
-after(() => rmSync(folder, { recursive: true }));
+const folder = tempDirectory();
 const file = (name: string): string => join(folder, name);
 const read = (name: string): Buffer => readFileSync(file(name));
 

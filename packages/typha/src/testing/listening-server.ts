@@ -1,8 +1,8 @@
 import { after } from "node:test";
 import { type Clock, systemClock } from "@bulrush/base";
-import { testRandom } from "@bulrush/base/testing";
 import { frameMessage, type IdentityRule } from "@bulrush/proto";
-import { createMetrics, type MemoryLogger, memoryLogger, type Metrics } from "@bulrush/service";
+import { createMetrics, type Metrics } from "@bulrush/service";
+import { type RecordingLogger, recordingLogger, testRandom } from "@bulrush/testkit";
 import { SnapshotCache } from "../cache/snapshot-cache.ts";
 import { SyncListener } from "../server/listener.ts";
 import { createServerMetrics } from "../server/server-metrics.ts";
@@ -16,7 +16,7 @@ export interface Served {
   readonly listener: SyncListener;
   readonly server: SyncServer;
   readonly cache: SnapshotCache;
-  readonly logger: MemoryLogger;
+  readonly logger: RecordingLogger;
   readonly metrics: Metrics;
 }
 
@@ -35,7 +35,7 @@ export async function serve(
   clock: Clock = systemClock(),
   file: (name: string) => string = certificateFile,
 ): Promise<Served> {
-  const logger = memoryLogger();
+  const logger = recordingLogger();
   const registry = createMetrics();
   const metrics = createServerMetrics(registry);
   const cache = new SnapshotCache({

@@ -1,6 +1,6 @@
-import type { ManualClock } from "@bulrush/base";
 import { frameMessage } from "@bulrush/proto";
 import { createMetrics, type Metrics, silentLogger } from "@bulrush/service";
+import type { ManualClock } from "@bulrush/testkit";
 import { SnapshotCache } from "../cache/snapshot-cache.ts";
 import { createServerMetrics } from "../server/server-metrics.ts";
 import { DEFAULT_SERVER_SETTINGS } from "../server/settings.ts";

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
-import { readFileSync, writeFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
+import { assertGolden } from "@bulrush/testkit";
 
 /** One step of a transcript: what was asked, and what was answered. */
 interface TranscriptStep {
@@ -13,7 +14,7 @@ interface TranscriptStep {
 
 /**
  * Runs a golden transcript: blocks of a command line, a line `----` and the output up to the next blank line. Lines
- * that start with `#` are prose. With REWRITE=1 in the environment the file is written anew instead of compared; the
+ * that start with `#` are prose. With BULRUSH_REWRITE=1 in the environment the file is written anew instead of compared; the
  * diff is then reviewed by a person.
  */
 export async function runTranscript(
@@ -27,9 +28,8 @@ export async function runTranscript(
     const line = [step.command, ...step.args].join(" ");
     const output = (await run(step.command, step.args)).trimEnd();
     rewritten.push(`${step.prose}${line}\n----\n${output}\n`);
-    if (process.env["REWRITE"] !== "1") assert.equal(output, step.expected, `after "${line}" in ${file.pathname}`);
   }
-  if (process.env["REWRITE"] === "1") writeFileSync(file, rewritten.join("\n"));
+  assertGolden(file, rewritten.join("\n"));
 }
 
 function parseTranscript(text: string): TranscriptStep[] {

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
-import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, describe, it } from "node:test";
+import { tempDirectory } from "@bulrush/testkit";
 import { hostFiles } from "../../kernel/host-files.ts";
 import { FakeFiles } from "../../testing/fake-files.ts";
 import { FakeHost } from "../../testing/fake-host.ts";
@@ -143,25 +143,21 @@ describe("StatusFiles", () => {
 });
 
 it("hostFiles() writes whole files for all to read, lists and removes them", () => {
-  const folder = mkdtempSync(join(tmpdir(), "bulrush-files-"));
-  try {
-    const files = hostFiles();
-    const directory = join(folder, "a/b");
-    const path = join(directory, "k8s default%2Fa eth0");
-    assert.deepEqual([files.list(directory), files.read(path)], [[], undefined]);
-    files.write(path, "one");
-    files.write(path, "two");
-    assert.deepEqual(
-      [files.read(path), files.list(directory), readdirSync(directory).length],
-      ["two", ["k8s default%2Fa eth0"], 1],
-    );
-    assert.equal(readFileSync(path, "utf8"), "two");
-    assert.equal(statSync(path).mode & 0o777, 0o644);
-    files.remove(path);
-    files.remove(path);
-    assert.deepEqual(files.list(directory), []);
-    assert.throws(() => files.read(directory), /EISDIR/);
-  } finally {
-    rmSync(folder, { recursive: true });
-  }
+  const folder = tempDirectory();
+  const files = hostFiles();
+  const directory = join(folder, "a/b");
+  const path = join(directory, "k8s default%2Fa eth0");
+  assert.deepEqual([files.list(directory), files.read(path)], [[], undefined]);
+  files.write(path, "one");
+  files.write(path, "two");
+  assert.deepEqual(
+    [files.read(path), files.list(directory), readdirSync(directory).length],
+    ["two", ["k8s default%2Fa eth0"], 1],
+  );
+  assert.equal(readFileSync(path, "utf8"), "two");
+  assert.equal(statSync(path).mode & 0o777, 0o644);
+  files.remove(path);
+  files.remove(path);
+  assert.deepEqual(files.list(directory), []);
+  assert.throws(() => files.read(directory), /EISDIR/);
 });

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { after, before, it } from "node:test";
-import { kernelTests } from "@bulrush/netlink/testing";
-import { type KernelDataplane, startKernelDataplane, until } from "../../testing/kernel-dataplane.ts";
+import { kernelTests, waitFor } from "@bulrush/testkit";
+import { type KernelDataplane, startKernelDataplane } from "../../testing/kernel-dataplane.ts";
 import { KernelLab } from "../../testing/kernel-lab.ts";
 import { IN_SYNC, policy, policyId, profile, rule, tier, workload } from "../../testing/messages.ts";
 
@@ -44,7 +44,7 @@ kernelTests(import.meta.filename, () => {
     assert.equal(await lab.connect("a", "10.65.0.3", 81), "connected");
     const told = (verdict: string, port: number): unknown =>
       dataplane.flows.find((flow) => flow.verdict === verdict && flow.destinationPort === port);
-    await until("all three are told", () =>
+    await waitFor("all three are told", () =>
       [told("deny", 80), told("log", 80), told("log", 81)].every((found) => found !== undefined),
     );
     const { atMs, packets, sourcePort, ...rest } =

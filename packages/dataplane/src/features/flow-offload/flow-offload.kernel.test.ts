@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { release } from "node:os";
 import { after, before, it } from "node:test";
-import { kernelTests, skipWithoutDscp } from "@bulrush/netlink/testing";
 import type { ToDataplane } from "@bulrush/proto";
-import { type KernelDataplane, startKernelDataplane, until } from "../../testing/kernel-dataplane.ts";
+import { kernelTests, skipWithoutDscp, waitFor } from "@bulrush/testkit";
+import { type KernelDataplane, startKernelDataplane } from "../../testing/kernel-dataplane.ts";
 import { KernelLab } from "../../testing/kernel-lab.ts";
 import { IN_SYNC, profile, rule, workload } from "../../testing/messages.ts";
 
@@ -58,7 +58,7 @@ function defineTests(): void {
     dataplane = startKernelDataplane(ON);
     await lab.serve("a", 80);
     await dataplane.send(profile("open", [rule("allow")], [rule("allow")]), pod(), IN_SYNC);
-    await until("the pod has its route", () => lab.run("ip route").includes(`${A} dev calia`));
+    await waitFor("the pod has its route", () => lab.run("ip route").includes(`${A} dev calia`));
     lab.nft(`table ip probe {
       chain ahead { type filter hook forward priority -10; ip daddr ${A} meta l4proto tcp counter; }
     }`);
@@ -71,7 +71,7 @@ function defineTests(): void {
   it("reaches in-sync on a kernel without usable flow tables", {
     skip: why === undefined && "this kernel has flow tables",
   }, async () => {
-    await until("the dataplane has done what it can", () => dataplane.status()?.phase === "in-sync");
+    await waitFor("the dataplane has done what it can", () => dataplane.status()?.phase === "in-sync");
     assert.deepEqual(dataplane.kernel.nft.flowtables("ip", "calico"), []);
   });
 

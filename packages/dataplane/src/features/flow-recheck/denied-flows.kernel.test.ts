@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { after, before, it } from "node:test";
 import { type Flow, openConntrack } from "@bulrush/netlink";
-import { kernelTests } from "@bulrush/netlink/testing";
-import { type KernelDataplane, startKernelDataplane, until } from "../../testing/kernel-dataplane.ts";
+import { kernelTests, waitFor } from "@bulrush/testkit";
+import { type KernelDataplane, startKernelDataplane } from "../../testing/kernel-dataplane.ts";
 import { KernelLab } from "../../testing/kernel-lab.ts";
 import { strayAck } from "../../testing/raw-packets.ts";
 import { IN_SYNC, policy, policyId, profile, rule, tier, workload } from "../../testing/messages.ts";
@@ -45,7 +45,7 @@ kernelTests(import.meta.filename, () => {
   const start = async (): Promise<void> => {
     dataplane = startKernelDataplane();
     await dataplane.send(...world());
-    await until("the pod has its route", () => lab.run("ip route").includes(`${A} dev calia`));
+    await waitFor("the pod has its route", () => lab.run("ip route").includes(`${A} dev calia`));
   };
 
   before(async () => {
@@ -74,11 +74,11 @@ kernelTests(import.meta.filename, () => {
     const { sourcePort = 0 } =
       flows().find(({ family, original }) => family === 4 && original.destinationPort === 81)?.original ?? {};
     await start();
-    await until("the denied ones are no more tracked", () => !tracked().includes(81));
+    await waitFor("the denied ones are no more tracked", () => !tracked().includes(81));
     // A packet of the old connection from the pod, who may start what it likes: it must not be taken for a start.
     lab.nft(`table ip other { chain p { type filter hook prerouting priority -400; tcp sport 81 counter; }; }`);
     lab.sendIpv4("a", strayAck(A, EXT, 81, sourcePort));
-    await until("it has come by", () => !/counter packets 0 /.test(lab.run("nft list chain ip other p")));
+    await waitFor("it has come by", () => !/counter packets 0 /.test(lab.run("nft list chain ip other p")));
     assert.ok(flows().every(({ original }) => original.sourcePort !== 81));
     for (const echo of allowed) assert.equal(await echo("two"), "two");
     for (const echo of denied) assert.equal(await echo("two"), "");
@@ -97,7 +97,7 @@ kernelTests(import.meta.filename, () => {
       const denied = await lab.openConnection("ext", A, 81);
       assert.equal(await denied("one"), "one");
       await start();
-      await until("the denied one is no more tracked", () => !tracked().includes(81));
+      await waitFor("the denied one is no more tracked", () => !tracked().includes(81));
       assert.equal(await allowed("two"), "two");
       assert.equal(await denied("two"), "");
     });
@@ -106,7 +106,7 @@ kernelTests(import.meta.filename, () => {
     lab.nft(`table ip calico { flags dormant; }
       delete chain ip calico filter-INPUT; flush chain ip calico filter-FORWARD;`);
     const rules = (): string => lab.run("nft list table ip calico");
-    await until("all of it is back", () => {
+    await waitFor("all of it is back", () => {
       const text = rules();
       return (
         !text.includes("dormant") && text.includes("chain filter-INPUT") && /filter-FORWARD \{[^}]*jump/.test(text)
@@ -122,13 +122,13 @@ kernelTests(import.meta.filename, () => {
     const isTracked = (): boolean => tracked().some((number) => number >= 5000);
     // Until one has come through: the repair is quick, and the hole has to be hit. Each is a flow of its own.
     let next = 5000;
-    await until("a datagram has passed a hole", () => {
+    await waitFor("a datagram has passed a hole", () => {
       lab.nft("flush chain ip calico filter-FORWARD");
       outside.send(A, next++, "x");
       return isTracked();
     });
     const isWhole = (): boolean => lab.run("nft list chain ip calico filter-FORWARD").includes("jump");
-    await until("the hole is closed, and the flow ended", () => isWhole() && !isTracked());
+    await waitFor("the hole is closed, and the flow ended", () => isWhole() && !isTracked());
     for (let port = 5000; port < next; port++) outside.send(A, port, "late");
     assert.equal(await echo("one"), "one");
     assert.ok(!isTracked());

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { it } from "node:test";
-import { kernelTests } from "@bulrush/netlink/testing";
+import { kernelTests } from "@bulrush/testkit";
 import { startKernelDataplane } from "../../testing/kernel-dataplane.ts";
 import { IN_SYNC } from "../../testing/messages.ts";
 

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { after, afterEach, before, it } from "node:test";
-import { kernelTests } from "@bulrush/netlink/testing";
 import type { ToDataplane } from "@bulrush/proto";
-import { type KernelDataplane, startKernelDataplane, until } from "../../testing/kernel-dataplane.ts";
+import { kernelTests, waitFor } from "@bulrush/testkit";
+import { type KernelDataplane, startKernelDataplane } from "../../testing/kernel-dataplane.ts";
 import { KernelLab } from "../../testing/kernel-lab.ts";
 import {
   clusterRoute,
@@ -46,7 +46,7 @@ kernelTests(import.meta.filename, () => {
       ...messages,
       IN_SYNC,
     );
-    await until("the pod has its route", () => lab.run("ip route").includes(`${A} dev calia`));
+    await waitFor("the pod has its route", () => lab.run("ip route").includes(`${A} dev calia`));
   };
   const startTunnel = async (): Promise<void> => {
     await start(
@@ -56,7 +56,7 @@ kernelTests(import.meta.filename, () => {
       tunnelEnd("elm", `${OTHER_END.address}, ${OTHER_END.mac}, ${EXT}`),
       clusterRoute(FAR_BLOCK, { dst_node_name: "elm", dst_node_ip: EXT }),
     );
-    await until("the other host's block has its route", () => lab.run("ip route").includes(`${FAR_BLOCK} via`));
+    await waitFor("the other host's block has its route", () => lab.run("ip route").includes(`${FAR_BLOCK} via`));
   };
   const count = (rules: string): void =>
     lab.nft(`add table ip probe; delete table ip probe; table ip probe {
@@ -127,11 +127,11 @@ kernelTests(import.meta.filename, () => {
       };
       for (const [rules, send] of Object.entries(kinds)) {
         count(rules);
-        await until(`${rules} has come`, () => {
+        await waitFor(`${rules} has come`, () => {
           send();
           return counted().came > 2;
         });
-        await until(`${rules} has been judged`, () => counted().passed > 0 === passes);
+        await waitFor(`${rules} has been judged`, () => counted().passed > 0 === passes);
         assert.equal(counted().passed > 0, passes);
       }
     });
@@ -149,12 +149,12 @@ kernelTests(import.meta.filename, () => {
     const BLACKHOLE = /^blackhole 10\.65\.1\.0\/26 proto 80/;
     for (const type of ["throw", "blackhole", "prohibit"]) {
       lab.run(`ip route replace ${type} ${FAR_BLOCK} proto 80`);
-      await until(`ours is in the place of ${type}`, isOnly(TUNNEL));
+      await waitFor(`ours is in the place of ${type}`, isOnly(TUNNEL));
     }
     const own = clusterRoute(FAR_BLOCK, { types: ["LOCAL_WORKLOAD"], dst_node_name: "oak", dst_node_ip: HOST });
     await dataplane.send(own);
-    await until("the block is a blackhole, and nothing else", isOnly(BLACKHOLE));
+    await waitFor("the block is a blackhole, and nothing else", isOnly(BLACKHOLE));
     await dataplane.send(clusterRoute(FAR_BLOCK, { dst_node_name: "elm", dst_node_ip: EXT }));
-    await until("the block leads into the tunnel, and nowhere else", isOnly(TUNNEL));
+    await waitFor("the block leads into the tunnel, and nowhere else", isOnly(TUNNEL));
   });
 });

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { test } from "node:test";
 import { openRouteConnection, type RouteConnection } from "@bulrush/netlink";
-import { kernelTests } from "@bulrush/netlink/testing";
+import { kernelTests } from "@bulrush/testkit";
 import { planPeers } from "./vxlan-peers.ts";
 
 const MAC_B = "66:00:00:00:00:0b";

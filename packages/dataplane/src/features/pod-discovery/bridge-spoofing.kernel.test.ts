@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import { must } from "@bulrush/base";
 import { addressBytes, parseAddress } from "@bulrush/ip";
-import { kernelTests } from "@bulrush/netlink/testing";
+import { kernelTests, waitFor } from "@bulrush/testkit";
 import { CniLab, SKIP_WITHOUT_CNI } from "../../testing/cni-lab.ts";
 import { assertPaths, cniPod, startCniDataplane } from "../../testing/cni-suite.ts";
-import { type KernelDataplane, until } from "../../testing/kernel-dataplane.ts";
+import type { KernelDataplane } from "../../testing/kernel-dataplane.ts";
 import { workloadRemove } from "../../testing/messages.ts";
 import { checksum, ipv4Packet } from "../../testing/raw-packets.ts";
 
@@ -131,8 +131,8 @@ kernelTests(import.meta.filename, () => {
       lab.run("sysctl -qw net.bridge.bridge-nf-call-iptables=0");
       lab.run("ip link set cni0 type bridge nf_call_iptables 0");
       lab.nft("delete table bridge calico-bridge");
-      await until("the option is restored", () => lab.run("ip -d link show cni0").includes("nf_call_iptables 1"));
-      await until("the table is restored", () => lab.run("nft list tables").includes("calico-bridge"));
+      await waitFor("the option is restored", () => lab.run("ip -d link show cni0").includes("nf_call_iptables 1"));
+      await waitFor("the table is restored", () => lab.run("nft list tables").includes("calico-bridge"));
       assert.deepEqual(delivered("attacker", { ...attacks(3), plain: [udp4("10.65.0.3", "10.65.0.4")] }), []);
     });
 

@@ -1,4 +1,4 @@
-import { kernelTests } from "@bulrush/netlink/testing";
+import { kernelTests } from "@bulrush/testkit";
 import { cniSuite } from "../../testing/cni-suite.ts";
 
 kernelTests(import.meta.filename, () => cniSuite("bridge"));

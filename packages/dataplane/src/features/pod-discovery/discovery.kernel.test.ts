@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
-import { kernelTests } from "@bulrush/netlink/testing";
+import { kernelTests, waitFor } from "@bulrush/testkit";
 import { CniLab, SKIP_WITHOUT_CNI } from "../../testing/cni-lab.ts";
 import { assertPaths, cniPod } from "../../testing/cni-suite.ts";
-import { type KernelDataplane, startKernelDataplane, until } from "../../testing/kernel-dataplane.ts";
+import { type KernelDataplane, startKernelDataplane } from "../../testing/kernel-dataplane.ts";
 import { IN_SYNC, profile, rule, workload } from "../../testing/messages.ts";
 
 kernelTests(import.meta.filename, () => {
@@ -12,8 +12,8 @@ kernelTests(import.meta.filename, () => {
   }, () => {
     let lab: CniLab;
     let dataplane: KernelDataplane;
-    const untilClosed = (veth: string): Promise<void> =>
-      until(`${veth} is a pod interface`, () => lab.run("nft list sets ip").includes(veth));
+    const untilClosed = (veth: string) =>
+      waitFor(`${veth} is a pod interface`, () => lab.run("nft list sets ip").includes(veth));
     /** Attaches a pod as the AWS VPC CNI does. */
     const attachAws = (pod: string, veth: string, address: string): void => {
       lab.addPod(pod, address);
@@ -47,7 +47,7 @@ kernelTests(import.meta.filename, () => {
       await dataplane.send(cniPod("first", 2, "isolated"));
       assert.equal(dataplane.status()?.protection.problems.length, 1);
       lab.attach("ptp", "first", 2);
-      await until("the pod is protected", () => dataplane.status()?.protection.problems.length === 0);
+      await waitFor("the pod is protected", () => dataplane.status()?.protection.problems.length === 0);
       await assertPaths(lab, { closed: [["first", ["192.168.7.2", "fd07::2"]]] });
     });
 

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { after, before, it } from "node:test";
-import { kernelTests } from "@bulrush/netlink/testing";
-import { type KernelDataplane, startKernelDataplane, until } from "../../testing/kernel-dataplane.ts";
+import { kernelTests, waitFor } from "@bulrush/testkit";
+import { type KernelDataplane, startKernelDataplane } from "../../testing/kernel-dataplane.ts";
 import { KernelLab } from "../../testing/kernel-lab.ts";
 import { IN_SYNC, workload } from "../../testing/messages.ts";
 
@@ -29,7 +29,7 @@ kernelTests(import.meta.filename, () => {
     dataplane = startKernelDataplane({ RouteSyncDisabled: "true" });
     const pod = workload("a", { ipv4_nets: [`${OWN}/32`], mac: lab.macOf("a") });
     await dataplane.send(pod, IN_SYNC);
-    await until(
+    await waitFor(
       "the host answers ARP for others",
       () => lab.run("cat /proc/sys/net/ipv4/conf/calia/proxy_arp") === "1\n",
     );
@@ -41,13 +41,13 @@ kernelTests(import.meta.filename, () => {
 
   it("the host answers ARP for other addresses, and never for the workload's own", async () => {
     ask(OTHER);
-    await until("the host answers for another address", () => neighbour(OTHER).includes("lladdr ee:ee:ee:ee:ee:ee"));
+    await waitFor("the host answers for another address", () => neighbour(OTHER).includes("lladdr ee:ee:ee:ee:ee:ee"));
     const dropped = (): bigint => {
       const chain = dataplane.kernel.nft.readTable("arp", "calico-arp")?.chains.get("filter-cali-arp-calia");
       return chain?.rules[0]?.counter?.packets ?? 0n;
     };
     ask(OWN);
-    await until("an answer for its own address has been dropped", () => dropped() > 0n);
+    await waitFor("an answer for its own address has been dropped", () => dropped() > 0n);
     assert.doesNotMatch(neighbour(OWN), /lladdr/);
   });
 });

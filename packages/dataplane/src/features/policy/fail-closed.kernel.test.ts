@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { after, before, it } from "node:test";
-import { kernelTests } from "@bulrush/netlink/testing";
 import type { ToDataplane } from "@bulrush/proto";
-import { type KernelDataplane, startKernelDataplane, until } from "../../testing/kernel-dataplane.ts";
+import { kernelTests, waitFor } from "@bulrush/testkit";
+import { type KernelDataplane, startKernelDataplane } from "../../testing/kernel-dataplane.ts";
 import { KernelLab } from "../../testing/kernel-lab.ts";
 import { hostEndpoint, IN_SYNC, policy, policyId, profile, rule, tier, workload } from "../../testing/messages.ts";
 
@@ -27,7 +27,7 @@ kernelTests(import.meta.filename, () => {
     dataplane = startKernelDataplane();
     await Promise.all([lab.serve("a", 80), lab.serve("ext", 81), lab.serve(undefined, 7000)]);
     await dataplane.send(profile("open", [rule("allow")], [rule("allow")]), pod("active"), IN_SYNC);
-    await until("the pod has its route", () => lab.run("ip route").includes(`${A} dev calia`));
+    await waitFor("the pod has its route", () => lab.run("ip route").includes(`${A} dev calia`));
   });
   after(async () => {
     await dataplane.stop();

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { after, afterEach, before, it } from "node:test";
-import { kernelTests } from "@bulrush/netlink/testing";
-import { type KernelDataplane, startKernelDataplane, until } from "../../testing/kernel-dataplane.ts";
+import { kernelTests, waitFor } from "@bulrush/testkit";
+import { type KernelDataplane, startKernelDataplane } from "../../testing/kernel-dataplane.ts";
 import { KernelLab } from "../../testing/kernel-lab.ts";
 import { IN_SYNC, policy, policyId, tier, workload } from "../../testing/messages.ts";
 
@@ -39,7 +39,7 @@ kernelTests(import.meta.filename, () => {
           tiers: [tier("default", [DENY], [DENY])],
         });
       await running.send(policy(DENY, []), isolated("a", A), isolated("b", B), IN_SYNC);
-      await until("the pods have their routes", () => {
+      await waitFor("the pods have their routes", () => {
         const routes = lab.run("ip route");
         return routes.includes(`${A} dev calia`) && routes.includes(`${B} dev calib`);
       });

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { after, afterEach, before, beforeEach, it } from "node:test";
-import { kernelTests } from "@bulrush/netlink/testing";
 import type { ToDataplane } from "@bulrush/proto";
-import { type KernelDataplane, startKernelDataplane, until } from "../../testing/kernel-dataplane.ts";
+import { kernelTests, waitFor } from "@bulrush/testkit";
+import { type KernelDataplane, startKernelDataplane } from "../../testing/kernel-dataplane.ts";
 import { KernelLab } from "../../testing/kernel-lab.ts";
 import { hostEndpoint, IN_SYNC, policy, policyId, profile, rule, tier, workload } from "../../testing/messages.ts";
 import { ipv4Packet, strayAck } from "../../testing/raw-packets.ts";
@@ -30,9 +30,9 @@ kernelTests(import.meta.filename, () => {
   const counts = (where = ""): number[] =>
     [...lab.run(`${where}nft list table ip probe`).matchAll(/counter packets (\d+)/g)].map(([, n]) => Number(n));
   /** Sends until the last counter says that a packet has come by: what counts before it has been asked by then. */
-  const sendUntilCounted = (what: string, send: () => void, where = ""): Promise<void> => {
+  const sendUntilCounted = (what: string, send: () => void, where = "") => {
     const before = counts(where).at(-1) ?? 0;
-    return until(what, () => {
+    return waitFor(what, () => {
       send();
       return (counts(where).at(-1) ?? 0) > before;
     });
@@ -50,7 +50,7 @@ kernelTests(import.meta.filename, () => {
       workload("a", { ipv4_nets: [`${A}/32`], mac: lab.macOf("a"), profile_ids: ["open"] }),
       IN_SYNC,
     );
-    await until("the pod has its route", () => lab.run("ip route").includes(`${A} dev calia`));
+    await waitFor("the pod has its route", () => lab.run("ip route").includes(`${A} dev calia`));
   });
   afterEach(async () => {
     await dataplane.stop();
@@ -112,7 +112,7 @@ kernelTests(import.meta.filename, () => {
       const address = to === "host" ? HOST : A;
       const send = (protocol: number): void => lab.sendIpv4("ext", ipv4Packet(EXT, address, protocol, Buffer.alloc(8)));
       for (const protocol of [EXPERIMENT_2, EXPERIMENT_1]) await sendUntilCounted("it has come", () => send(protocol));
-      await until("the allowed one has passed", () => (counts()[0] ?? 0) >= 1);
+      await waitFor("the allowed one has passed", () => (counts()[0] ?? 0) >= 1);
       assert.equal(counts()[1], 0);
     });
 

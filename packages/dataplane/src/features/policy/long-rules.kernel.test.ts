@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { after, afterEach, before, it } from "node:test";
-import { kernelTests } from "@bulrush/netlink/testing";
 import type { DataplaneRule } from "@bulrush/proto";
-import { type KernelDataplane, startKernelDataplane, until } from "../../testing/kernel-dataplane.ts";
+import { kernelTests, waitFor } from "@bulrush/testkit";
+import { type KernelDataplane, startKernelDataplane } from "../../testing/kernel-dataplane.ts";
 import { KernelLab } from "../../testing/kernel-lab.ts";
 import { IN_SYNC, policy, policyId, rule, tier, workload } from "../../testing/messages.ts";
 
@@ -43,7 +43,7 @@ kernelTests(import.meta.filename, () => {
     running = startKernelDataplane();
     const pod = workload("a", { ipv4_nets: [`${A}/32`], mac: lab.macOf("a"), tiers: [tier("default", [P])] });
     await running.send(policy(P, []), pod, IN_SYNC);
-    await until("the pod has its route", () => lab.run("ip route").includes(`${A} dev calia`));
+    await waitFor("the pod has its route", () => lab.run("ip route").includes(`${A} dev calia`));
     for (const [what, fields, passes] of cases) {
       await running.send(policy(P, [rule("log", fields), rule("allow", { protocol: { name: "tcp" }, ...fields })]));
       assert.equal(await lab.connect("ext", A, 80), passes ? "connected" : "silence", what);

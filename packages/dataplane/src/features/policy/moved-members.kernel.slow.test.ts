@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { after, before, it } from "node:test";
 import { systemClock } from "@bulrush/base";
-import { kernelTests } from "@bulrush/netlink/testing";
 import { type NftConnection, openNftConnection } from "@bulrush/nftables";
 import type { ToDataplane } from "@bulrush/proto";
+import { kernelTests } from "@bulrush/testkit";
 import { parseDataplaneConfig } from "../../config/parse-config.ts";
 import { Interfaces } from "../../kernel/interfaces.ts";
 import { RulesetManagers } from "./managers/ruleset-managers.ts";

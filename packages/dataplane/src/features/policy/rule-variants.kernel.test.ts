@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { after, before, it } from "node:test";
-import { kernelTests } from "@bulrush/netlink/testing";
 import type { DataplaneRule, PortRange } from "@bulrush/proto";
-import { type KernelDataplane, startKernelDataplane, until } from "../../testing/kernel-dataplane.ts";
+import { kernelTests, waitFor } from "@bulrush/testkit";
+import { type KernelDataplane, startKernelDataplane } from "../../testing/kernel-dataplane.ts";
 import { KernelLab } from "../../testing/kernel-lab.ts";
 import { IN_SYNC, ipSet, policy, policyId, profile, rule, tier, workload } from "../../testing/messages.ts";
 import { ipv4Packet } from "../../testing/raw-packets.ts";
@@ -221,7 +221,7 @@ kernelTests(import.meta.filename, () => {
     await running.send(...SETS, profile("open", [rule("allow")], [rule("allow")]), pod("a"), pod("b"), IN_SYNC);
     lab.run("sysctl -qw net.netfilter.nf_conntrack_checksum=0");
     const routes = (): string => `${lab.run("ip route")}${lab.run("ip -6 route")}`;
-    await until("pods have routes", () =>
+    await waitFor("pods have routes", () =>
       [ADDRESSES.a, ADDRESSES.b].every(
         (one) => routes().includes(`${one[4]} dev`) && routes().includes(`${one[6]} dev`),
       ),
@@ -261,7 +261,7 @@ kernelTests(import.meta.filename, () => {
         const there = arrived();
         return passes.filter((text) => !there.has(FIRST_LIFETIME + packets.indexOf(text)));
       };
-      await until(`${passes.join(", ")} pass`, () => missing().length === 0);
+      await waitFor(`${passes.join(", ")} pass`, () => missing().length === 0);
       const there = arrived();
       assert.deepEqual(
         stops.filter((text) => there.has(FIRST_LIFETIME + packets.indexOf(text))),

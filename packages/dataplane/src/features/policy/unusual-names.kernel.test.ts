@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { after, before, it } from "node:test";
-import { kernelTests } from "@bulrush/netlink/testing";
-import { type KernelDataplane, startKernelDataplane, until } from "../../testing/kernel-dataplane.ts";
+import { kernelTests, waitFor } from "@bulrush/testkit";
+import { type KernelDataplane, startKernelDataplane } from "../../testing/kernel-dataplane.ts";
 import { KernelLab } from "../../testing/kernel-lab.ts";
 import { IN_SYNC, policy, policyId, profile, rule, tier, workload } from "../../testing/messages.ts";
 
@@ -33,7 +33,7 @@ kernelTests(import.meta.filename, () => {
     const pods = NAMES.map((name, i) => pod(name, i));
     await dataplane.send(policy(P, [web]), profile("open", [], [rule("allow")]), ...pods, IN_SYNC);
     const routes = (): string => lab.run("ip route");
-    await until("pods have routes", () => NAMES.every((_, i) => routes().includes(`${addressOf(i)} dev cali`)));
+    await waitFor("pods have routes", () => NAMES.every((_, i) => routes().includes(`${addressOf(i)} dev cali`)));
   });
   after(async () => {
     await dataplane.stop();
@@ -58,8 +58,10 @@ kernelTests(import.meta.filename, () => {
     lab.run(`ip link set cali${name} name calinew`);
     lab.run("ip link set calinew up");
     await dataplane.send(pod(name, index, "calinew"));
-    await until("the route is by the new name", () => lab.run("ip route").includes(`${addressOf(index)} dev calinew`));
-    await until("the pod is reachable", async () => (await lab.connect("ext", addressOf(index), 80)) === "connected");
+    await waitFor("the route is by the new name", () =>
+      lab.run("ip route").includes(`${addressOf(index)} dev calinew`),
+    );
+    await waitFor("the pod is reachable", async () => (await lab.connect("ext", addressOf(index), 80)) === "connected");
     assert.equal(await lab.connect("ext", addressOf(index), 81), "silence");
   });
 });

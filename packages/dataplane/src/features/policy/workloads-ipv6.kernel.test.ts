@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { after, afterEach, before, it } from "node:test";
-import { kernelTests, skipWithoutDscp } from "@bulrush/netlink/testing";
 import type { ToDataplane } from "@bulrush/proto";
-import { type KernelDataplane, startKernelDataplane, until } from "../../testing/kernel-dataplane.ts";
+import { kernelTests, skipWithoutDscp, waitFor } from "@bulrush/testkit";
+import { type KernelDataplane, startKernelDataplane } from "../../testing/kernel-dataplane.ts";
 import { KernelLab } from "../../testing/kernel-lab.ts";
 import { IN_SYNC, policy, policyId, profile, rule, tier, workload } from "../../testing/messages.ts";
 
@@ -30,7 +30,7 @@ function defineTests(): void {
   const start = async (...messages: readonly ToDataplane[]): Promise<void> => {
     dataplane = startKernelDataplane();
     await dataplane.send(profile("open", [rule("allow")], [rule("allow")]), ...messages, IN_SYNC);
-    await until("the pod has its routes", () => lab.run("ip -6 route").includes(`${A6} dev calia`));
+    await waitFor("the pod has its routes", () => lab.run("ip -6 route").includes(`${A6} dev calia`));
   };
 
   before(async () => {
@@ -67,7 +67,7 @@ function defineTests(): void {
     }
     await dataplane.send(pod({ ipv4_nets: [`${A}/32`], ipv6_nets: [], tiers: [tier("default", [P])] }));
     const routes = (): string => lab.run("ip route show dev calia") + lab.run("ip -6 route show dev calia");
-    await until("the others have no routes", () => !/10\.65\.0\.12|fd65::2 |fd65::12/.test(routes()));
+    await waitFor("the others have no routes", () => !/10\.65\.0\.12|fd65::2 |fd65::12/.test(routes()));
     assert.equal(await lab.connect("ext", A, 80), "connected");
   });
 
@@ -93,7 +93,7 @@ function defineTests(): void {
       [await lab.openDatagrams("a", A6, 7000), EXT6, "ip6"],
     ] as const;
     for (const [socket, address, family] of sockets)
-      await until(`a marked packet of ${family} has come`, () => {
+      await waitFor(`a marked packet of ${family} has come`, () => {
         socket.send(address, 9, "x");
         return marked(family);
       });

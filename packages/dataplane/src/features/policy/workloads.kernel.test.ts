@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { after, afterEach, before, it } from "node:test";
-import { kernelTests } from "@bulrush/netlink/testing";
 import type { ToDataplane } from "@bulrush/proto";
-import { type KernelDataplane, startKernelDataplane, until } from "../../testing/kernel-dataplane.ts";
+import { kernelTests, waitFor } from "@bulrush/testkit";
+import { type KernelDataplane, startKernelDataplane } from "../../testing/kernel-dataplane.ts";
 import { KernelLab } from "../../testing/kernel-lab.ts";
 import { IN_SYNC, ipSet, policy, policyId, profile, rule, tier, workload } from "../../testing/messages.ts";
 
@@ -29,7 +29,7 @@ kernelTests(import.meta.filename, () => {
     running = started;
     await started.send(OPEN, pod("a"), pod("b"), ...messages, IN_SYNC);
     const routes = (): string => lab.run("ip route");
-    await until("pods have routes", () => [A, B].every((address) => routes().includes(`${address} dev cali`)));
+    await waitFor("pods have routes", () => [A, B].every((address) => routes().includes(`${address} dev cali`)));
     return started;
   };
   /** Packets of the counters of a table `probe`, in order. */
@@ -83,14 +83,14 @@ kernelTests(import.meta.filename, () => {
     const { send } = await start({}, services("10.96.0.0/16"));
     const socket = await lab.openDatagrams("a", A, 6000);
     socket.send("10.96.0.9", 9, "x");
-    await until("the packet has come", () => (counts("nft list table ip probe")[0] ?? 0) >= 1);
+    await waitFor("the packet has come", () => (counts("nft list table ip probe")[0] ?? 0) >= 1);
     // Were it sent back, it would be here again by the time that another one, sent later, has come and gone.
     socket.send("10.96.0.9", 9, "y");
-    await until("the next packet has come", () => (counts("nft list table ip probe")[0] ?? 0) >= 2);
+    await waitFor("the next packet has come", () => (counts("nft list table ip probe")[0] ?? 0) >= 2);
     assert.deepEqual(counts("nft list table ip probe"), [2]);
     await send(services("10.97.0.0/16"));
     socket.send("10.96.0.9", 9, "z");
-    await until("the packet comes again and again", () => (counts("nft list table ip probe")[0] ?? 0) > 10);
+    await waitFor("the packet comes again and again", () => (counts("nft list table ip probe")[0] ?? 0) > 10);
     lab.nft("delete table ip probe");
   });
 
@@ -109,7 +109,7 @@ kernelTests(import.meta.filename, () => {
     );
     const socket = await lab.openDatagrams("a", A, 6001);
     socket.send(EXT, 9, "x");
-    await until("the packet has come", () => counts("ip netns exec ext nft list table ip probe")[0] === 1);
+    await waitFor("the packet has come", () => counts("ip netns exec ext nft list table ip probe")[0] === 1);
     assert.deepEqual(counts("ip netns exec ext nft list table ip probe"), [1, 0, 0]);
     lab.run("ip netns exec ext nft delete table ip probe");
   });
@@ -118,11 +118,11 @@ kernelTests(import.meta.filename, () => {
     lab.run("ip -n ext route add 10.70.0.0/16 via 192.168.7.1");
     const floating = pod("a", { ipv4_nat: [{ ext_ip: "10.70.0.1", int_ip: A }] });
     const { send, stop } = await start({ FloatingIPs: "Enabled" }, floating);
-    await until("the address has a route", () => lab.run("ip route").includes("10.70.0.1 dev calia"));
+    await waitFor("the address has a route", () => lab.run("ip route").includes("10.70.0.1 dev calia"));
     assert.equal(await lab.connect("ext", "10.70.0.1", 80), "connected");
     assert.equal(await lab.connect("b", "10.70.0.1", 80), "connected");
     await send(pod("a"));
-    await until("the route is gone", () => !lab.run("ip route").includes("10.70.0.1"));
+    await waitFor("the route is gone", () => !lab.run("ip route").includes("10.70.0.1"));
     assert.notEqual(await lab.connect("ext", "10.70.0.1", 80), "connected");
     await stop();
     running = undefined;
@@ -136,14 +136,14 @@ kernelTests(import.meta.filename, () => {
     const started = startKernelDataplane({ LiveMigrationRouteConvergenceTime: "1" });
     running = started;
     await started.send(OPEN, machine("target"), pod("b"), IN_SYNC);
-    await until("the other pod has its route", () => lab.run("ip route").includes(`${B} dev calib`));
-    await until("the machine has none", () => routes() === "");
+    await waitFor("the other pod has its route", () => lab.run("ip route").includes(`${B} dev calib`));
+    await waitFor("the machine has none", () => routes() === "");
     const mac = lab.macOf("a").replaceAll(":", "");
     const own = "0a410002";
     lab.sendFrame("a", `ffffffffffff ${mac} 0806 0001 0800 06 04 0001 ${mac} ${own} 000000000000 ${own}`);
-    await until("the machine has an elevated route", () => routes().includes("metric 512"));
+    await waitFor("the machine has an elevated route", () => routes().includes("metric 512"));
     await started.send(machine());
-    await until("the machine has a normal route", () => routes().includes("metric 1024"));
+    await waitFor("the machine has a normal route", () => routes().includes("metric 1024"));
     assert.doesNotMatch(routes(), /metric 512/);
   });
 
@@ -156,7 +156,7 @@ kernelTests(import.meta.filename, () => {
     const name = /set (cali40s-nets\S*) \{/.exec(listed())?.[1];
     assert.ok(name !== undefined);
     lab.nft(`add element ip calico ${name} { 10.9.1.3-10.9.1.9 }`);
-    await until("the range is gone", () => !listed().includes("10.9.1.3"));
+    await waitFor("the range is gone", () => !listed().includes("10.9.1.3"));
     assert.match(listed(), /10\.9\.0\.0\/24/);
   });
 });

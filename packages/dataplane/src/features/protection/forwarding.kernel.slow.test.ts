@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { execSync } from "node:child_process";
 import { after, before, beforeEach, test } from "node:test";
-import { kernelTests } from "@bulrush/netlink/testing";
 import type { ToDataplane } from "@bulrush/proto";
-import { startKernelDataplane, until } from "../../testing/kernel-dataplane.ts";
+import { kernelTests, waitFor } from "@bulrush/testkit";
+import { startKernelDataplane } from "../../testing/kernel-dataplane.ts";
 import { KernelLab } from "../../testing/kernel-lab.ts";
 import { clusterRoute, IN_SYNC, profile, rule, workload, workloadRemove } from "../../testing/messages.ts";
 import type { ProtectionProblem } from "../../api/protection.ts";
@@ -174,12 +174,12 @@ kernelTests(import.meta.filename, () => {
         workload(name, { profile_ids: ["open"], ipv4_nets: [`${net}.2/32`] }),
         IN_SYNC,
       );
-      await until("only the firewall is reported", () => problems()[0]?.kind === "ForwardingBlocked");
+      await waitFor("only the firewall is reported", () => problems()[0]?.kind === "ForwardingBlocked");
       assert.equal(await lab.connect(name, ADDRESSES[4].ext, 80), "silence");
       const remedy = problems()[0]?.remedy.split("`")[1] ?? "";
       assert.ok(remedy.includes(` -i ${device} `), remedy);
       sh(remedy);
-      await until("the problem clears", () => problems().length === 0);
+      await waitFor("the problem clears", () => problems().length === 0);
       assert.equal(await lab.connect(name, ADDRESSES[4].ext, 80), "connected");
     });
 
@@ -205,8 +205,8 @@ kernelTests(import.meta.filename, () => {
     const dataplane = startKernelDataplane();
     t.after(() => dataplane.stop());
     await dataplane.send(...pods(4), IN_SYNC);
-    const reports = (subjects: string): Promise<void> =>
-      until(
+    const reports = (subjects: string) =>
+      waitFor(
         `"${subjects}" is reported`,
         () =>
           dataplane

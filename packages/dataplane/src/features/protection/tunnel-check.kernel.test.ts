@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { test, type TestContext } from "node:test";
-import { kernelTests } from "@bulrush/netlink/testing";
 import type { ToDataplane } from "@bulrush/proto";
-import { startKernelDataplane, until } from "../../testing/kernel-dataplane.ts";
+import { kernelTests, waitFor } from "@bulrush/testkit";
+import { startKernelDataplane } from "../../testing/kernel-dataplane.ts";
 import { KernelLab } from "../../testing/kernel-lab.ts";
 import { clusterRoute, encapsulation, IN_SYNC, tunnelEnd, workload } from "../../testing/messages.ts";
 import { MAC_A, ON } from "../../testing/vxlan-ends.ts";
@@ -52,7 +52,7 @@ kernelTests(import.meta.filename, () => {
     assert.match(problems(), /EEXIST|exists/);
     assert.equal(exists("vxlan.calico"), false);
     lab.run("ip link del rival");
-    await until("the problem clears", () => problems() === "");
+    await waitFor("the problem clears", () => problems() === "");
     assert.equal(exists("vxlan.calico"), true);
   });
 

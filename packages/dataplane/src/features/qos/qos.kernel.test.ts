@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { after, before, beforeEach, it } from "node:test";
-import { kernelTests, skipWithoutDscp } from "@bulrush/netlink/testing";
 import type { ToDataplane } from "@bulrush/proto";
-import { type KernelDataplane, startKernelDataplane, until } from "../../testing/kernel-dataplane.ts";
+import { kernelTests, skipWithoutDscp, waitFor } from "@bulrush/testkit";
+import { type KernelDataplane, startKernelDataplane } from "../../testing/kernel-dataplane.ts";
 import { KernelLab } from "../../testing/kernel-lab.ts";
 import { hostEndpoint, IN_SYNC, ipSet, profile, rule, workload, workloadRemove } from "../../testing/messages.ts";
 
@@ -51,7 +51,7 @@ function defineTests(): void {
     dataplane = startKernelDataplane();
     await lab.serve("a", 80);
     await dataplane.send(profile("open", [rule("allow")], [rule("allow")]), pod(), IN_SYNC);
-    await until("the pod has its route", () => lab.run("ip route").includes(`${A} dev calia`));
+    await waitFor("the pod has its route", () => lab.run("ip route").includes(`${A} dev calia`));
   });
   beforeEach(() => {
     lab.nft(`add table ip probe; delete table ip probe;
@@ -71,7 +71,7 @@ function defineTests(): void {
     assert.equal(await lab.connect("ext", A, 80), "refused");
     assert.equal(await lab.connect(undefined, A, 80), "connected", "the host's own connections are not forwarded");
     lab.endPrograms("ext");
-    await until("a connection is accepted", async () => (await lab.connect("ext", A, 80)) === "connected");
+    await waitFor("a connection is accepted", async () => (await lab.connect("ext", A, 80)) === "connected");
   });
 
   it("P37: knows the connections that there are when policy changes", async () => {
@@ -90,7 +90,7 @@ function defineTests(): void {
     const sockets = [];
     for (let i = 0; i < 6; i++) sockets.push(await lab.openDatagrams("ext", EXT, 6000 + i));
     for (const socket of sockets) socket.send(A, 9, "x");
-    await until("all packets have come by", () => counts().ahead >= 6);
+    await waitFor("all packets have come by", () => counts().ahead >= 6);
     assert.deepEqual(counts(), { ahead: 6, behind: 3 });
   });
 
@@ -99,7 +99,7 @@ function defineTests(): void {
     const socket = await lab.openDatagrams("ext", EXT, 7000);
     const startMs = performance.now();
     for (let i = 0; i < 200; i++) socket.send(A, 9, "x");
-    await until("all packets have come by", () => counts().ahead >= 200);
+    await waitFor("all packets have come by", () => counts().ahead >= 200);
     const most = 5 + 1 + Math.ceil((performance.now() - startMs) / 1000);
     const { behind } = counts();
     assert.ok(behind >= 5 && behind <= most, `${behind} of 200 packets, at most ${most}`);
@@ -116,10 +116,10 @@ function defineTests(): void {
         dataplane.kernel.nft.readTable("ip", "probe")?.chains.get("known")?.rules[0]?.counter?.packets ?? 0n;
       const other = workload("b", { ipv4_nets: [`${B}/32`], mac: lab.macOf("b"), profile_ids: ["open"] });
       await dataplane.send(pod(), other, hostEndpoint("eth0", { name: "eth0", profile_ids: ["open"] }));
-      await until("the other pod has its route", () => lab.run("ip route").includes(`${B} dev calib`));
+      await waitFor("the other pod has its route", () => lab.run("ip route").includes(`${B} dev calib`));
       const near = await lab.openDatagrams("a", A, port);
       const far = await lab.openDatagrams(from, address, port);
-      await until("packets of the flow have come both ways", () => {
+      await waitFor("packets of the flow have come both ways", () => {
         far.send(A, port, "x");
         near.send(address, port, "x");
         return known() > 0n;
@@ -128,7 +128,7 @@ function defineTests(): void {
       const before = counts();
       const startMs = performance.now();
       for (let i = 0; i < 200; i++) far.send(A, port, "x");
-      await until("all packets have come by", () => counts().ahead >= before.ahead + 200);
+      await waitFor("all packets have come by", () => counts().ahead >= before.ahead + 200);
       const most = 5 + 1 + Math.ceil((performance.now() - startMs) / 1000);
       const passed = counts().behind - before.behind;
       assert.ok(passed <= most, `${passed} of 200 packets, at most ${most}`);
@@ -186,7 +186,7 @@ function defineTests(): void {
     );
     const other = workload("b", { ipv4_nets: [`${B}/32`], mac: lab.macOf("b"), profile_ids: ["open"] });
     await dataplane.send(pod(), other, ipSet("all-istio-weps", "IP", A, B));
-    await until("the other pod has its route", () => lab.run("ip route").includes(`${B} dev calib`));
+    await waitFor("the other pod has its route", () => lab.run("ip route").includes(`${B} dev calib`));
     assert.equal(await lab.connect("b", A, 80), "connected");
     assert.equal(await lab.connect("ext", A, 80), "connected");
     const marked = [...lab.run("ip netns exec a nft list table ip probe").matchAll(/packets (\d+)/g)].map(([, n]) =>
@@ -211,13 +211,13 @@ function defineTests(): void {
       [...lab.run("ip netns exec ext nft list table ip probe").matchAll(/packets (\d+)/g)].map(([, n]) => Number(n));
     await dataplane.send(pod({ ipv4_nets: [`${A}/32`, `${more}/32`], qos_policies: [{ destination: "", dscp: 46 }] }));
     const sockets = [await lab.openDatagrams("a", A, 8000), await lab.openDatagrams("a", more, 8000)];
-    await until("the second address has its route", () => lab.run("ip route").includes(`${more} dev calia`));
+    await waitFor("the second address has its route", () => lab.run("ip route").includes(`${more} dev calia`));
     for (const socket of sockets) socket.send(EXT, 9, "x");
-    await until("both have come", () => marked()[0] === 2);
+    await waitFor("both have come", () => marked()[0] === 2);
     await dataplane.send(pod({ ipv4_nets: [`${A}/32`, `${more}/32`] }));
     const [, before = 0] = marked();
     for (const socket of sockets) socket.send(EXT, 9, "x");
-    await until("both have come unmarked", () => (marked()[1] ?? 0) >= before + 2);
+    await waitFor("both have come unmarked", () => (marked()[1] ?? 0) >= before + 2);
     assert.equal(marked()[0], 2);
   });
 }

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { after, before, it } from "node:test";
-import { kernelTests } from "@bulrush/netlink/testing";
 import type { ToDataplane } from "@bulrush/proto";
-import { type KernelDataplane, startKernelDataplane, until } from "../../testing/kernel-dataplane.ts";
+import { kernelTests, waitFor } from "@bulrush/testkit";
+import { type KernelDataplane, startKernelDataplane } from "../../testing/kernel-dataplane.ts";
 import { KernelLab } from "../../testing/kernel-lab.ts";
 import { IN_SYNC, profile, rule, workload } from "../../testing/messages.ts";
 
@@ -66,15 +66,15 @@ kernelTests(import.meta.filename, () => {
       },
       IN_SYNC,
     );
-    await until("the pod has its route", () => lab.run("ip route").includes(`${POD} dev calia`));
+    await waitFor("the pod has its route", () => lab.run("ip route").includes(`${POD} dev calia`));
   });
   after(async () => {
     lab.close();
     await dataplane.stop();
   });
 
-  const connects = (address: string): Promise<void> =>
-    until(`${address} is reachable`, async () => (await lab.connect("ext", address, 80)) === "connected");
+  const connects = (address: string) =>
+    waitFor(`${address} is reachable`, async () => (await lab.connect("ext", address, 80)) === "connected");
   const found = (address: string): string =>
     lab
       .run("ip -n ext neigh")

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { after, before, it } from "node:test";
-import { kernelTests } from "@bulrush/netlink/testing";
-import { type KernelDataplane, startKernelDataplane, until } from "../../testing/kernel-dataplane.ts";
+import { kernelTests, waitFor } from "@bulrush/testkit";
+import { type KernelDataplane, startKernelDataplane } from "../../testing/kernel-dataplane.ts";
 import { KernelLab } from "../../testing/kernel-lab.ts";
 import { clusterRoute, encapsulation, IN_SYNC } from "../../testing/messages.ts";
 
@@ -37,9 +37,9 @@ kernelTests(import.meta.filename, () => {
       clusterRoute(BLOCK, { ip_pool_type: "NO_ENCAP", dst_node_name: "elm", dst_node_ip: OTHER }),
       IN_SYNC,
     );
-    await until("the route is there", hasRoute);
+    await waitFor("the route is there", hasRoute);
     const batch = `addr del ${HOST}/24 dev eth0\nroute show\naddr add ${HOST}/24 dev eth0\n`;
     assert.ok(!lab.run("ip -batch -", batch).includes(BLOCK), "the kernel has dropped it with the address");
-    await until("the route is back", hasRoute);
+    await waitFor("the route is back", hasRoute);
   });
 });

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { after, before, it } from "node:test";
-import { kernelTests } from "@bulrush/netlink/testing";
 import type { ToDataplane } from "@bulrush/proto";
-import { type KernelDataplane, startKernelDataplane, until } from "../../testing/kernel-dataplane.ts";
+import { kernelTests, waitFor } from "@bulrush/testkit";
+import { type KernelDataplane, startKernelDataplane } from "../../testing/kernel-dataplane.ts";
 import { KernelLab } from "../../testing/kernel-lab.ts";
 import { IN_SYNC, workload } from "../../testing/messages.ts";
 
@@ -57,14 +57,14 @@ kernelTests(import.meta.filename, () => {
 
   it("the interface of a BGP peer has the peering addresses at once, and gets them back", async () => {
     await dataplane.send(CONFIG, pod(true), IN_SYNC);
-    await until("the peering addresses are there", hasBoth);
+    await waitFor("the peering addresses are there", hasBoth);
     lab.run(`ip addr del ${PEERING}/32 dev calia`);
-    await until("what somebody took away is back", hasBoth);
+    await waitFor("what somebody took away is back", hasBoth);
     assert.doesNotMatch(lab.run("ip -6 route show dev calia"), /fd00::9/, "the kernel makes no route of its own");
     lab.run("ip link set calia down");
-    await until("IPv6 has gone with the link", () => !addresses().join().includes(PEERING6));
+    await waitFor("IPv6 has gone with the link", () => !addresses().join().includes(PEERING6));
     lab.run("ip link set calia up");
-    await until("and comes back with it", hasBoth);
+    await waitFor("and comes back with it", hasBoth);
   });
 
   it("a start for which nobody asks for them any more removes them, and not what others have set", async () => {
@@ -72,12 +72,12 @@ kernelTests(import.meta.filename, () => {
     lab.run("ip addr add 10.0.0.77/32 dev calia scope link");
     dataplane = startKernelDataplane();
     await dataplane.send(pod(true), IN_SYNC);
-    await until("the peering addresses have gone", () => addresses().join() === "10.0.0.77/32 link");
+    await waitFor("the peering addresses have gone", () => addresses().join() === "10.0.0.77/32 link");
     await dataplane.stop();
     lab.run("ip addr del 10.0.0.77/32 dev calia");
     dataplane = startKernelDataplane();
     await dataplane.send(CONFIG, pod(true), IN_SYNC);
-    await until("the peering addresses are there again", hasBoth);
+    await waitFor("the peering addresses are there again", hasBoth);
   });
 
   it("a start that finds them writes nothing of them, and the learnt route stays until the role ends", async () => {
@@ -86,14 +86,14 @@ kernelTests(import.meta.filename, () => {
     const monitor = lab.run("ip -o addr show dev calia");
     dataplane = startKernelDataplane();
     await dataplane.send(CONFIG, pod(true), IN_SYNC);
-    await until("the dataplane is in sync", () => dataplane.status()?.phase === "in-sync");
+    await waitFor("the dataplane is in sync", () => dataplane.status()?.phase === "in-sync");
     assert.equal(lab.run("ip -o addr show dev calia"), monitor);
     assert.match(lab.run("ip route show dev calia"), /10\.99\.0\.0\/24/);
     await dataplane.send(pod(false));
-    await until("the addresses have gone", () => addresses().length === 0);
-    await until("the learnt route has gone", () => !lab.run("ip route show dev calia").includes("10.99.0.0/24"));
+    await waitFor("the addresses have gone", () => addresses().length === 0);
+    await waitFor("the learnt route has gone", () => !lab.run("ip route show dev calia").includes("10.99.0.0/24"));
     // The kernel drops all routes with the last address of an interface, and tells nobody.
-    await until(
+    await waitFor(
       "the pod has its route and neighbour",
       () =>
         /10\.65\.0\.2/.test(lab.run("ip route show dev calia")) &&

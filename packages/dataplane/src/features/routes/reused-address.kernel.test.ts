@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { after, before, it } from "node:test";
 import { openConntrack } from "@bulrush/netlink";
-import { kernelTests } from "@bulrush/netlink/testing";
 import type { ToDataplane } from "@bulrush/proto";
-import { type KernelDataplane, startKernelDataplane, until } from "../../testing/kernel-dataplane.ts";
+import { kernelTests, waitFor } from "@bulrush/testkit";
+import { type KernelDataplane, startKernelDataplane } from "../../testing/kernel-dataplane.ts";
 import { type DatagramSocket, KernelLab } from "../../testing/kernel-lab.ts";
 import { IN_SYNC, policy, policyId, profile, rule, tier, workload, workloadRemove } from "../../testing/messages.ts";
 
@@ -103,7 +103,7 @@ kernelTests(import.meta.filename, () => {
     lab.removePod("a");
     lab.addPod("b", ADDRESS, ADDRESS6);
     await dataplane.send(workloadRemove("a"), pod("b", { tiers: [tier("default", [P], [P])] }));
-    await until("the routes lead to the next pod", () =>
+    await waitFor("the routes lead to the next pod", () =>
       [ADDRESS, ADDRESS6].every((address) => routeTo(address).includes("dev calib")),
     );
     assert.deepEqual(tracked(), []);
@@ -115,7 +115,7 @@ kernelTests(import.meta.filename, () => {
     for (const [i, [own, other]] of addresses.entries()) {
       const family = own.includes(":") ? "ip6" : "ip";
       const least = counts(family).ahead + 4n;
-      await until(`packets of both sides have come by, ${family}`, () => {
+      await waitFor(`packets of both sides have come by, ${family}`, () => {
         successors[i]?.send(other, 5000, "x");
         outside[i]?.send(own, 4000, "x");
         return counts(family).ahead >= least;

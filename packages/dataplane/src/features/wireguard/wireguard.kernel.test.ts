@@ -2,10 +2,11 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { after, before, it } from "node:test";
 import { openRouteConnection, openWireguard } from "@bulrush/netlink";
-import { kernelTests, wireguardPublicKey } from "@bulrush/netlink/testing";
+import { wireguardPublicKey } from "@bulrush/netlink/testing";
 import type { ToDataplane } from "@bulrush/proto";
+import { kernelTests, waitFor } from "@bulrush/testkit";
 import { newWireguardKey } from "../../kernel/wireguard-key.ts";
-import { type KernelDataplane, startKernelDataplane, until } from "../../testing/kernel-dataplane.ts";
+import { type KernelDataplane, startKernelDataplane } from "../../testing/kernel-dataplane.ts";
 import { KernelLab } from "../../testing/kernel-lab.ts";
 import { clusterRoute, IN_SYNC, profile, rule, workload } from "../../testing/messages.ts";
 
@@ -59,8 +60,8 @@ kernelTests(import.meta.filename, () => {
   const plainPackets = (): number =>
     Number(dataplane.kernel.nft.readTable("ip", "probe")?.chains.get("in")?.rules[0]?.counter?.packets ?? 0n);
 
-  const connects = (): Promise<void> =>
-    until(`${POD} is reachable`, async () => (await lab.connect("ext", POD, 80)) === "connected");
+  const connects = () =>
+    waitFor(`${POD} is reachable`, async () => (await lab.connect("ext", POD, 80)) === "connected");
 
   before(async () => {
     lab = new KernelLab();
@@ -77,7 +78,7 @@ kernelTests(import.meta.filename, () => {
       key("elm", far),
       IN_SYNC,
     );
-    await until("the pod has its route", () => lab.run("ip route").includes(`${POD} dev calia`));
+    await waitFor("the pod has its route", () => lab.run("ip route").includes(`${POD} dev calia`));
     lab.nft(
       `table ip probe { chain in { type filter hook prerouting priority -400; iifname "eth0" meta l4proto tcp counter; }; }`,
     );
@@ -90,7 +91,7 @@ kernelTests(import.meta.filename, () => {
   it("sends packets unencrypted on a kernel without WireGuard", {
     skip: hasWireguard && "this kernel has WireGuard",
   }, async () => {
-    await until("the dataplane has done what it can", () => dataplane.status()?.phase === "in-sync");
+    await waitFor("the dataplane has done what it can", () => dataplane.status()?.phase === "in-sync");
     assert.deepEqual(
       dataplane.kernel.routes.rules(4).filter(({ table }) => table === 1),
       [],
@@ -102,7 +103,7 @@ kernelTests(import.meta.filename, () => {
   it("encrypts traffic with a host that has a key, and repairs external changes", {
     skip: !hasWireguard && "this kernel has no WireGuard",
   }, async () => {
-    await until("the device has a key", () => ownKey() !== "");
+    await waitFor("the device has a key", () => ownKey() !== "");
     // The other host, by hand.
     const routes = openRouteConnection({ namespace: FAR_NAMESPACE });
     routes.write({ kind: "add-link", plain: { name: "wg0", kind: "wireguard", up: true } });
@@ -114,7 +115,7 @@ kernelTests(import.meta.filename, () => {
     lab.run("ip -n ext route add 10.65.1.0/26 dev wg0 src " + FAR_POD);
 
     await dataplane.send(key("oak", ownKey()));
-    await until("the rule is there", () =>
+    await waitFor("the rule is there", () =>
       lab.run("ip rule").includes("not from all fwmark 0x200000/0x200000 lookup 1"),
     );
     assert.deepEqual(
@@ -133,7 +134,7 @@ kernelTests(import.meta.filename, () => {
 
     lab.run("ip rule del priority 99");
     lab.run(`ip route del 10.65.2.0/26 dev ${DEVICE} table 1`);
-    await until(
+    await waitFor(
       "rule and route are back",
       () => lab.run("ip rule").includes("lookup 1") && lab.run("ip route show table 1").includes("10.65.2.0/26"),
     );

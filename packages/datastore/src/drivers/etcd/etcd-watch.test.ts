@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
-import { ManualClock } from "@bulrush/base";
 import type { DatastoreKind } from "@bulrush/convert";
+import { ManualClock } from "@bulrush/testkit";
 import type { ListPage, WatchEvent } from "../../api/driver.ts";
 import { datastoreCodeOf } from "../../api/errors.ts";
 import { ALL_WATCHES, type Event, EVENT_DELETE, EVENT_PUT } from "./client/messages.ts";

@@ -1,15 +1,14 @@
 import assert from "node:assert/strict";
-import { mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { after, test, type TestContext } from "node:test";
+import { test, type TestContext } from "node:test";
 import { systemClock } from "@bulrush/base";
 import { type DatastoreKind, formatProblem, type Problem } from "@bulrush/convert";
+import { tempDirectory } from "@bulrush/testkit";
 import type { DatastoreDriver, Item, WatchEvent, WatchStream } from "../../api/driver.ts";
 import { openDatastore } from "../../open.ts";
 
-const root = mkdtempSync(join(tmpdir(), "bulrush-file-"));
-after(() => rmSync(root, { recursive: true, force: true }));
+const root = tempDirectory();
 const clock = systemClock({ keepAlive: true });
 let count = 0;
 

@@ -8,18 +8,17 @@ import {
   mkdtempSync,
   readdirSync,
   readFileSync,
-  rmSync,
   statSync,
   symlinkSync,
   writeFileSync,
 } from "node:fs";
-import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { after, test } from "node:test";
+import { test } from "node:test";
 import { promisify } from "node:util";
 import { systemClock } from "@bulrush/base";
 import { resourceIdOf } from "@bulrush/convert";
 import type { Resource } from "@bulrush/model";
+import { tempDirectory } from "@bulrush/testkit";
 import { applyResource } from "../../api/apply.ts";
 import type { StoredResource } from "../../api/writer.ts";
 import { loadManifests } from "../../manifest/load.ts";
@@ -27,8 +26,7 @@ import { FileWriter } from "./file-writer.ts";
 import { LOCK_NAME } from "./write/file-lock.ts";
 import { asWriteError } from "./write/pending-files.ts";
 
-const root = mkdtempSync(join(tmpdir(), "bulrush-writer-"));
-after(() => rmSync(root, { recursive: true }));
+const root = tempDirectory();
 const clock = systemClock({ keepAlive: true });
 const { signal } = new AbortController();
 const V3 = "projectcalico.org/v3";

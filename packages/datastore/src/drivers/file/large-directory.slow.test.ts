@@ -1,17 +1,15 @@
 /** A directory of ten thousand manifests, by a clock that stands still: what is counted does not depend on the machine. */
 import assert from "node:assert/strict";
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { after, test, type TestContext } from "node:test";
-import { ManualClock } from "@bulrush/base";
+import { test, type TestContext } from "node:test";
+import { ManualClock, tempDirectory } from "@bulrush/testkit";
 import type { Item, WatchEvent, WatchStream } from "../../api/driver.ts";
 import { openDatastore } from "../../open.ts";
 
 const FILES = 10_000;
 const BURST = 1000;
-const root = mkdtempSync(join(tmpdir(), "bulrush-large-"));
-after(() => rmSync(root, { recursive: true, force: true }));
+const root = tempDirectory();
 
 function policy(number: number, order: number): string {
   return `apiVersion: projectcalico.org/v3

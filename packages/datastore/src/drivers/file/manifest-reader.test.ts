@@ -1,15 +1,14 @@
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { after, test } from "node:test";
-import { ManualClock, systemClock } from "@bulrush/base";
+import { test } from "node:test";
+import { systemClock } from "@bulrush/base";
+import { ManualClock, tempDirectory } from "@bulrush/testkit";
 import type { FoundFile } from "../../manifest/list-files.ts";
 import type { ParsedManifest } from "../../manifest/parse.ts";
 import { ManifestReader, type ManifestReaderOptions } from "./manifest-reader.ts";
 
-const root = mkdtempSync(join(tmpdir(), "bulrush-reader-"));
-after(() => rmSync(root, { recursive: true, force: true }));
+const root = tempDirectory();
 
 const TIER = "apiVersion: projectcalico.org/v3\nkind: Tier\nmetadata: {name: t}\n";
 const LARGE = `${TIER}# ${"x".repeat(2000)}\n`;

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Problem } from "@bulrush/convert";
-import { memoryLogger } from "@bulrush/service";
+import { recordingLogger } from "@bulrush/testkit";
 import { problemLog } from "./problem-log.ts";
 
 test("problemLog() says each problem once, by its severity, and once when it is mended", () => {
-  const logger = memoryLogger();
+  const logger = recordingLogger();
   const log = problemLog(logger);
   const bad: Problem = { severity: "error", message: "Bad" };
   const odd: Problem = { severity: "warning", message: "Odd" };

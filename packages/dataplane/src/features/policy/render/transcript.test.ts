@@ -1,10 +1,8 @@
 import assert from "node:assert/strict";
-import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { describe, it } from "node:test";
+import { assertGolden } from "@bulrush/testkit";
 import { rewriteTranscript, runTranscript } from "../../../testing/transcript.ts";
-
-/** BULRUSH_REWRITE=1 writes what is printed now into the files; the change is then reviewed against the spec. */
-const REWRITE = process.env["BULRUSH_REWRITE"] === "1";
 
 const FOLDER = new URL("../../../../testdata/render/", import.meta.url);
 
@@ -16,7 +14,6 @@ describe("renderRuleset() gives what the transcripts say", () => {
     it(file, () => {
       const url = new URL(file, FOLDER);
       const blocks = runTranscript(readFileSync(url, "utf8"));
-      if (REWRITE) writeFileSync(url, rewriteTranscript(blocks));
-      else for (const { actual, expected } of blocks) assert.equal(actual, expected);
+      assertGolden(url, rewriteTranscript(blocks));
     });
 });

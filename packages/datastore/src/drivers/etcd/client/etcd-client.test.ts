@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { ManualClock } from "@bulrush/testkit";
 import { status } from "@grpc/grpc-js";
-import { ManualClock } from "@bulrush/base";
 import { datastoreCodeOf } from "../../../api/errors.ts";
 import { rangePages } from "../range-pages.ts";
 import { header, ScriptedEtcd } from "../testing/scripted-etcd.ts";

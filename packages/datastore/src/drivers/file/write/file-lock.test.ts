@@ -1,16 +1,15 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
-import { mkdtempSync, readdirSync, readFileSync, rmSync, utimesSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdtempSync, readdirSync, readFileSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { after, test } from "node:test";
+import { test } from "node:test";
 import { systemClock } from "@bulrush/base";
+import { tempDirectory } from "@bulrush/testkit";
 import { acquireLock, LOCK_NAME } from "./file-lock.ts";
 import { type LockOwner, thisOwner } from "./lock-owner.ts";
 import { removeLeftovers } from "./remove-leftovers.ts";
 
-const root = mkdtempSync(join(tmpdir(), "bulrush-lock-"));
-after(() => rmSync(root, { recursive: true }));
+const root = tempDirectory();
 const clock = systemClock({ keepAlive: true });
 
 function directory(): string {

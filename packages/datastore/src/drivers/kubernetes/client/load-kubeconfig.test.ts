@@ -1,16 +1,14 @@
 import assert from "node:assert/strict";
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import type { RequestOptions } from "node:https";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { after, test } from "node:test";
-import { ManualClock } from "@bulrush/base";
+import { test } from "node:test";
+import { ManualClock, tempDirectory } from "@bulrush/testkit";
 import { kubernetesConfigFromEnvironment, type KubernetesDatastoreConfig } from "../kubernetes-config.ts";
 import { KubeConnection } from "./kube-connection.ts";
 import { loadKubeConfig } from "./load-kubeconfig.ts";
 
-const directory = mkdtempSync(join(tmpdir(), "bulrush-kubeconfig-"));
-after(() => rmSync(directory, { recursive: true }));
+const directory = tempDirectory();
 
 /** Writes a kubeconfig of one cluster, user and context of a name, and gives its path. */
 function kubeconfig(name: string, server: string, user: object, current: string | undefined = name): string {

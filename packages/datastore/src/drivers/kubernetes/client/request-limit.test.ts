@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ManualClock } from "@bulrush/base";
+import { ManualClock } from "@bulrush/testkit";
 import { RequestLimit } from "./request-limit.ts";
 
 /** Asks for so many and counts the ones that were let through. */

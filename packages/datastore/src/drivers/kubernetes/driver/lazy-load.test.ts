@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { registerHooks } from "node:module";
 import { test } from "node:test";
-import { ManualClock } from "@bulrush/base";
+import { ManualClock } from "@bulrush/testkit";
 
 test("the client library is loaded when a Kubernetes datastore is opened, not with the package", async () => {
   const loaded: string[] = [];

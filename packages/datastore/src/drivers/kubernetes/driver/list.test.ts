@@ -1,16 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import {
-  asked,
-  codeOf,
-  driverFixture,
-  listAll,
-  SERVICES,
-  service,
-  tier,
-  TIERS,
-  until,
-} from "../testing/driver-fixture.ts";
+import { waitFor } from "@bulrush/testkit";
+import { asked, codeOf, driverFixture, listAll, SERVICES, service, tier, TIERS } from "../testing/driver-fixture.ts";
 import { type Fault, status } from "../testing/fake-api-server.ts";
 
 /** Takes requests of one list in the server's place, the first ones `times` times. */
@@ -226,7 +217,7 @@ test("full lists run one at a time; one of a single item does not wait", async (
   const kinds = ["Tier", "IPPool", "KubernetesService", "GlobalNetworkSet"] as const;
   const all = Promise.all(kinds.map((kind) => listAll(driver, kind)));
   for (let i = 0; i < kinds.length; i++) {
-    await until("a list is asked for", () => held.length > 0);
+    await waitFor("a list is asked for", () => held.length > 0);
     if (i === 0) {
       const { signal } = new AbortController();
       for await (const _ of driver.list({ kind: "Node", name: "a", revision: "0", signal }));
@@ -249,7 +240,7 @@ test("list() gives up a server that does not answer, or stops in the middle, and
     const before = asked(server.requests, TIERS).length;
     let ended = false;
     const failing = codeOf(listAll(driver, "Tier")).finally(() => (ended = true));
-    await until("it is asked", () => asked(server.requests, TIERS).length > before);
+    await waitFor("it is asked", () => asked(server.requests, TIERS).length > before);
     const next = listAll(driver, "IPPool");
     // Advancing further would time out the next list while its request is in flight.
     for (let i = 0; i < 20 && !ended; i++) await clock.advance(10_000);
@@ -373,7 +364,7 @@ test("list() stops when its signal aborts, wherever it is", async (t) => {
     server.faults.splice(0, server.faults.length, faultOn(root, silent));
     const abort = new AbortController();
     const listing = listAll(driver, "Tier", { signal: abort.signal });
-    await until("it is asked", () => server.requests.at(-1)?.path === root);
+    await waitFor("it is asked", () => server.requests.at(-1)?.path === root);
     abort.abort(new Error("enough"));
     await assert.rejects(listing, /enough/);
     server.faults.length = 0;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ManualClock } from "@bulrush/base";
+import { ManualClock } from "@bulrush/testkit";
 import { DatastoreError, type DatastoreErrorCode } from "../../../api/errors.ts";
 import { Pacer } from "./pacer.ts";
 

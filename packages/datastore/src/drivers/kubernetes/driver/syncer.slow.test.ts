@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import type { SyncStatus, Update } from "@bulrush/model";
+import { waitFor } from "@bulrush/testkit";
 import { createSyncer, type Syncer } from "../../../syncer/syncer.ts";
-import { type DriverFixture, driverFixture, service, SERVICES, tier, TIERS, until } from "../testing/driver-fixture.ts";
+import { type DriverFixture, driverFixture, service, SERVICES, tier, TIERS } from "../testing/driver-fixture.ts";
 import { type FakeApiServer, status } from "../testing/fake-api-server.ts";
 import type { StoredObject } from "../testing/fake-objects.ts";
 
@@ -77,7 +78,7 @@ test("half of the CRDs missing, one kind forbidden and one malformed object: the
     api.put(policy("bad", { selector: "a ==", tier: "prod", ingress: [{ action: "Allow" }] }));
   });
   const kinds = () => new Map(syncer.report().map((entry) => [entry.kind, entry] as const));
-  await until("all but one kind is in sync", () => {
+  await waitFor("all but one kind is in sync", () => {
     const notYet = [...kinds().values()].filter(({ status }) => status !== "in-sync");
     return notYet.length === 1;
   });
@@ -93,7 +94,7 @@ test("half of the CRDs missing, one kind forbidden and one malformed object: the
     ["GlobalNetworkPolicy bad spec.selector"],
   );
   server.put(tier("more"));
-  await until("a change arrives", () => state.has("/calico/v1/policy/tier/more/metadata"));
+  await waitFor("a change arrives", () => state.has("/calico/v1/policy/tier/more/metadata"));
   assert.ok(state.has("/calico/v1/policy/GlobalNetworkPolicy//good"));
   // Closed, not absent: what it would have stopped stays stopped.
   assert.ok(state.has("/calico/v1/policy/GlobalNetworkPolicy//bad"));
@@ -104,8 +105,8 @@ test("a CRD that is installed later is read within seconds; its reason goes away
     api.served.delete(TIERS);
   });
   const reason = (): string | undefined => syncer.report().find(({ kind }) => kind === "Tier")?.reason;
-  await until("in sync", () => statuses.at(-1) === "in-sync");
-  await until("it says so", () => reason() === "The server has no tiers of crd.projectcalico.org/v1");
+  await waitFor("in sync", () => statuses.at(-1) === "in-sync");
+  await waitFor("it says so", () => reason() === "The server has no tiers of crd.projectcalico.org/v1");
   server.served.set(TIERS, {
     apiVersion: "crd.projectcalico.org/v1",
     kind: "Tier",
@@ -114,8 +115,8 @@ test("a CRD that is installed later is read within seconds; its reason goes away
   });
   server.put(tier("late"));
   await clock.advance(5000);
-  await until("it is read", () => state.has("/calico/v1/policy/tier/late/metadata"));
-  await until("nothing is amiss", () => reason() === undefined);
+  await waitFor("it is read", () => state.has("/calico/v1/policy/tier/late/metadata"));
+  await waitFor("nothing is amiss", () => reason() === undefined);
   assert.equal(statuses.at(-1), "in-sync");
 });
 
@@ -124,13 +125,13 @@ test("a black-holed watch is replaced in time, and nothing is listed or deleted 
     api.put(service("a"));
     api.put(service("b"));
   });
-  await until("in sync", () => statuses.at(-1) === "in-sync");
-  await until("watched", () => server.watchesOf(SERVICES) === 1);
+  await waitFor("in sync", () => statuses.at(-1) === "in-sync");
+  await waitFor("watched", () => server.watchesOf(SERVICES) === 1);
   const before = updates.length;
   server.blackHole(SERVICES);
   server.remove(service("a"));
   for (let i = 0; i < 10; i++) await clock.advance(10_000);
-  await until("the change is there", () => updates.length > before);
+  await waitFor("the change is there", () => updates.length > before);
   const path = "/calico/resources/v3/projectcalico.org/kubernetesservices/n/a";
   assert.deepEqual(updates.slice(before), [`deleted ${path}`]);
   assert.ok(state.has(path.replace(/a$/, "b")));
@@ -141,8 +142,8 @@ test("an API server that goes away and comes back costs no deletes, and what cha
   const { server, clock, statuses, updates } = await running(t, ({ server: api }) => {
     for (let i = 0; i < 20; i++) api.put(service(`s-${i}`));
   });
-  await until("in sync", () => statuses.at(-1) === "in-sync");
-  await until("watched", () => server.watchesOf(SERVICES) === 1);
+  await waitFor("in sync", () => statuses.at(-1) === "in-sync");
+  await waitFor("watched", () => server.watchesOf(SERVICES) === 1);
   const before = updates.length;
   const { port } = server;
   await server.stop();
@@ -151,7 +152,7 @@ test("an API server that goes away and comes back costs no deletes, and what cha
   server.put(service("s-new"));
   await server.start(port);
   for (let i = 0; i < 30; i++) await clock.advance(1000);
-  await until("the changes are there", () => updates.length >= before + 2);
+  await waitFor("the changes are there", () => updates.length >= before + 2);
   const prefix = "/calico/resources/v3/projectcalico.org/kubernetesservices/n/";
   assert.deepEqual(updates.slice(before), [`deleted ${prefix}s-3`, `new ${prefix}s-new`]);
   // Nothing was listed again: the watch goes on where it was.
@@ -162,15 +163,15 @@ test("a history that is forgotten costs a list, and only real changes are told",
   const { server, clock, statuses, updates } = await running(t, ({ server: api }) => {
     for (let i = 0; i < 20; i++) api.put(service(`s-${i}`));
   });
-  await until("in sync", () => statuses.at(-1) === "in-sync");
-  await until("watched", () => server.watchesOf(SERVICES) === 1);
+  await waitFor("in sync", () => statuses.at(-1) === "in-sync");
+  await waitFor("watched", () => server.watchesOf(SERVICES) === 1);
   const before = updates.length;
   server.blackHole(SERVICES);
   server.remove(service("s-3"));
   server.put(service("s-new"));
   server.objects.compact();
   for (let i = 0; i < 100; i++) await clock.advance(1000);
-  await until("the changes are there", () => updates.length >= before + 2);
+  await waitFor("the changes are there", () => updates.length >= before + 2);
   const prefix = "/calico/resources/v3/projectcalico.org/kubernetesservices/n/";
   assert.deepEqual(updates.slice(before).sort(), [`deleted ${prefix}s-3`, `new ${prefix}s-new`]);
 });
@@ -179,14 +180,14 @@ test("a watch that ends after a bookmark goes on from the bookmark", async (t) =
   const { server, clock, statuses } = await running(t, ({ server: api }) => {
     api.put(service("a"));
   });
-  await until("in sync", () => statuses.at(-1) === "in-sync");
-  await until("watched", () => server.watchesOf(SERVICES) === 1);
+  await waitFor("in sync", () => statuses.at(-1) === "in-sync");
+  await waitFor("watched", () => server.watchesOf(SERVICES) === 1);
   for (let i = 0; i < 5; i++) server.put(tier(`t-${i}`));
   server.bookmark(SERVICES);
   server.endWatches(SERVICES);
-  await until("ended", () => server.watchesOf(SERVICES) === 0);
+  await waitFor("ended", () => server.watchesOf(SERVICES) === 0);
   for (let i = 0; i < 5; i++) await clock.advance(500);
-  await until("watched again", () => server.watchesOf(SERVICES) === 1);
+  await waitFor("watched again", () => server.watchesOf(SERVICES) === 1);
   assert.equal(watchedFrom(server, SERVICES).at(-1), String(server.objects.revision));
   assert.equal(listsOf(server, SERVICES), 1);
 });
@@ -200,22 +201,22 @@ test("five watch errors at one revision cost a list, with growing pauses between
       return true;
     });
   });
-  await until("in sync", () => statuses.at(-1) === "in-sync");
+  await waitFor("in sync", () => statuses.at(-1) === "in-sync");
   const watches = (): number => watchedFrom(server, SERVICES).length;
   // Each try must have been answered before time goes on.
   for (let want = 1; want <= 5; want++) {
     for (let i = 0; i < 30 && watches() < want; i++) await clock.advance(500);
-    await until("it was tried", () => watches() >= want);
+    await waitFor("it was tried", () => watches() >= want);
     assert.equal(listsOf(server, SERVICES), 1);
   }
   for (let i = 0; i < 30 && listsOf(server, SERVICES) < 2; i++) await clock.advance(500);
-  await until("listed again", () => listsOf(server, SERVICES) === 2);
+  await waitFor("listed again", () => listsOf(server, SERVICES) === 2);
   assert.equal(new Set(watchedFrom(server, SERVICES).slice(0, 5)).size, 1);
 });
 
 test("a native kind that the server does not have counts as empty, and is asked for once", async (t) => {
   const { server, clock, syncer, statuses } = await running(t, () => undefined);
-  await until("in sync", () => statuses.at(-1) === "in-sync");
+  await waitFor("in sync", () => statuses.at(-1) === "in-sync");
   assert.deepEqual(statuses, ["wait-for-ready", "resync", "in-sync"]);
   const path = "/apis/kubevirt.io/v1/virtualmachineinstancemigrations";
   assert.equal(syncer.report().find(({ kind }) => kind === "LiveMigration")?.keys, 0);

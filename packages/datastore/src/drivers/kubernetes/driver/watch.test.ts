@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { waitFor } from "@bulrush/testkit";
 import type { DatastoreDriver, WatchStream } from "../../../api/driver.ts";
-import { asked, codeOf, driverFixture, follow, listAll, tier, TIERS, until } from "../testing/driver-fixture.ts";
+import { asked, codeOf, driverFixture, follow, listAll, tier, TIERS } from "../testing/driver-fixture.ts";
 import { type FakeApiServer, status } from "../testing/fake-api-server.ts";
 import type { StoredObject } from "../testing/fake-objects.ts";
 
@@ -21,9 +22,9 @@ test("watch() is short until bookmarks are known to come, and after every end th
   const { server, driver } = await driverFixture(t);
   const next = async (end: () => void): Promise<void> => {
     const seen = follow(await watchTiers(driver, String(server.objects.revision)));
-    await until("the server has it", () => server.watchesOf(TIERS) === 1);
+    await waitFor("the server has it", () => server.watchesOf(TIERS) === 1);
     end();
-    await until("it is over", () => seen.at(-1) === "end" && server.watchesOf(TIERS) === 0);
+    await waitFor("it is over", () => seen.at(-1) === "end" && server.watchesOf(TIERS) === 0);
   };
   const endQuiet = (): void => server.endWatches(TIERS);
   const endBookmarked = (): void => {
@@ -46,21 +47,21 @@ test("a watch that a dead connection has left silent ends, and another one goes 
   const { server, driver, clock, logged } = await driverFixture(t);
   const stream = await watchTiers(driver, String(server.objects.revision));
   const seen = follow(stream);
-  await until("the server has it", () => server.watchesOf(TIERS) === 1);
+  await waitFor("the server has it", () => server.watchesOf(TIERS) === 1);
   server.put(tier("a"));
-  await until("the event is there", () => seen.length === 1);
+  await waitFor("the event is there", () => seen.length === 1);
   const { revision } = server.objects;
   server.blackHole(TIERS);
   server.put(tier("b"));
   await clock.advance(89_000);
   assert.deepEqual(seen, ["added a"]);
   await clock.advance(1000);
-  await until("the watch is over", () => seen.length === 2);
+  await waitFor("the watch is over", () => seen.length === 2);
   assert.deepEqual(seen, ["added a", "end"]);
   assert.deepEqual(logged, ["A watch was silent and is replaced"]);
   const next = await watchTiers(driver, String(revision));
   const more = follow(next);
-  await until("what was missed is there", () => more.length === 1);
+  await waitFor("what was missed is there", () => more.length === 1);
   assert.deepEqual(more, ["added b"]);
   next.close();
 });
@@ -75,10 +76,10 @@ test("after a silent watch no request goes out on a connection that has waited s
   // Several connections, so that some wait for a request.
   await Promise.all(Array.from({ length: 4 }, () => driver.probe("Tier", signal)));
   const seen = follow(await watchTiers(driver, String(server.objects.revision)));
-  await until("the server has it", () => server.watchesOf(TIERS) === 1);
+  await waitFor("the server has it", () => server.watchesOf(TIERS) === 1);
   server.blackHole(TIERS);
   await clock.advance(90_000);
-  await until("the watch is over", () => seen.at(-1) === "end");
+  await waitFor("the watch is over", () => seen.at(-1) === "end");
   const before = new Set(used.splice(0));
   assert.ok(before.size > 1, "Nothing waited");
   const next = await watchTiers(driver, String(server.objects.revision));
@@ -96,7 +97,7 @@ test("a watch whose answer does not begin is given up as early as one that is si
     return true;
   });
   const code = codeOf(watchTiers(driver, String(server.objects.revision)));
-  await until("the server has it", () => asked);
+  await waitFor("the server has it", () => asked);
   await clock.advance(20_000);
   assert.equal(await code, "DATASTORE_TIMEOUT");
 });
@@ -105,38 +106,38 @@ test("a quiet watch that hears bookmarks goes on, and its revision with them", a
   const { server, driver, clock } = await driverFixture(t);
   const stream = await watchTiers(driver, String(server.objects.revision));
   const seen = follow(stream);
-  await until("the server has it", () => server.watchesOf(TIERS) === 1);
+  await waitFor("the server has it", () => server.watchesOf(TIERS) === 1);
   for (let i = 1; i <= 5; i++) {
     await clock.advance(60_000);
     server.bookmark(TIERS);
-    await until("the bookmark is there", () => seen.length === i);
+    await waitFor("the bookmark is there", () => seen.length === i);
   }
   assert.deepEqual(
     seen,
     Array.from({ length: 5 }, () => `bookmark ${server.objects.revision}`),
   );
   stream.close();
-  await until("it is over", () => seen.at(-1) === "end");
+  await waitFor("it is over", () => seen.at(-1) === "end");
 });
 
 test("a connection that is cut ends a watch without an error", async (t) => {
   const { server, driver } = await driverFixture(t);
   const seen = follow(await watchTiers(driver, String(server.objects.revision)));
-  await until("the server has it", () => server.watchesOf(TIERS) === 1);
+  await waitFor("the server has it", () => server.watchesOf(TIERS) === 1);
   server.resetConnections();
-  await until("it is over", () => seen.length > 0);
+  await waitFor("it is over", () => seen.length > 0);
   assert.deepEqual(seen, ["end"]);
 });
 
 test("a watch gives what came before its end", async (t) => {
   const { server, driver } = await driverFixture(t);
   const stream = await watchTiers(driver, String(server.objects.revision));
-  await until("the server has it", () => server.watchesOf(TIERS) === 1);
+  await waitFor("the server has it", () => server.watchesOf(TIERS) === 1);
   server.put(tier("a"));
   server.endWatches(TIERS);
-  await until("the server has ended it", () => server.watchesOf(TIERS) === 0);
+  await waitFor("the server has ended it", () => server.watchesOf(TIERS) === 0);
   const seen = follow(stream);
-  await until("it is over", () => seen.at(-1) === "end");
+  await waitFor("it is over", () => seen.at(-1) === "end");
   assert.deepEqual(seen, ["added a", "end"]);
 });
 
@@ -158,10 +159,10 @@ for (const [what, line, want] of ERRORS) {
   test(`a watch ends with ${want} after ${what}, and what came before it counts`, async (t) => {
     const { server, driver } = await driverFixture(t);
     const seen = follow(await watchTiers(driver, String(server.objects.revision)));
-    await until("the server has it", () => server.watchesOf(TIERS) === 1);
+    await waitFor("the server has it", () => server.watchesOf(TIERS) === 1);
     const object = { ...tier("a"), metadata: { name: "a", resourceVersion: "9" } };
     server.sendToWatches(TIERS, `${JSON.stringify({ type: "ADDED", object })}\n${line}\n`);
-    await until("the error is there", () => seen.length >= 2);
+    await waitFor("the error is there", () => seen.length >= 2);
     assert.deepEqual(seen.slice(0, 2), ["added a", `error ${want}`]);
   });
 }
@@ -169,7 +170,7 @@ for (const [what, line, want] of ERRORS) {
 test("events that come in pieces, or many at once, are the same events", async (t) => {
   const { server, driver } = await driverFixture(t);
   const seen = follow(await watchTiers(driver, String(server.objects.revision)));
-  await until("the server has it", () => server.watchesOf(TIERS) === 1);
+  await waitFor("the server has it", () => server.watchesOf(TIERS) === 1);
   const names = Array.from({ length: 50 }, (_, i) => `é-${i}`);
   const text = names
     .map((name, i) => JSON.stringify({ type: "ADDED", object: { metadata: { name, resourceVersion: `${10 + i}` } } }))
@@ -179,7 +180,7 @@ test("events that come in pieces, or many at once, are the same events", async (
     server.sendToWatches(TIERS, bytes.subarray(at, at + 37));
     await new Promise((resolve) => setImmediate(resolve));
   }
-  await until("they are there", () => seen.length === names.length);
+  await waitFor("they are there", () => seen.length === names.length);
   assert.deepEqual(
     seen,
     names.map((name) => `added ${name}`),
@@ -189,7 +190,7 @@ test("events that come in pieces, or many at once, are the same events", async (
 test("an object without a name is reported and skipped; of a deleted one the reader is told that it is not known", async (t) => {
   const { server, driver, problems } = await driverFixture(t);
   const seen = follow(await watchTiers(driver, String(server.objects.revision)));
-  await until("the server has it", () => server.watchesOf(TIERS) === 1);
+  await waitFor("the server has it", () => server.watchesOf(TIERS) === 1);
   const events = [
     { type: "ADDED", object: { metadata: { resourceVersion: "7" } } },
     { type: "ADDED", object: 5 },
@@ -197,7 +198,7 @@ test("an object without a name is reported and skipped; of a deleted one the rea
     { type: "DELETED", object: {} },
   ];
   server.sendToWatches(TIERS, events.map((event) => `${JSON.stringify(event)}\n`).join(""));
-  await until("all is read", () => seen.length === 3);
+  await waitFor("all is read", () => seen.length === 3);
   assert.deepEqual(seen, ["bookmark 7", "modified a", "deleted ?"]);
   assert.equal(problems().length, 3);
 });
@@ -211,13 +212,13 @@ test("pods that have no endpoint move the revision on, and many of them only onc
     spec: {},
   });
   const seen = follow(await driver.watch({ kind: "WorkloadEndpoint", revision: "1", signal }));
-  await until("the server has it", () => server.watchesOf("/api/v1/pods") === 1);
+  await waitFor("the server has it", () => server.watchesOf("/api/v1/pods") === 1);
   const lines = Array.from({ length: 20 }, (_, i) => {
     const object = { ...pod(`p-${i}`), metadata: { name: `p-${i}`, namespace: "n", resourceVersion: `${i + 2}` } };
     return `${JSON.stringify({ type: "ADDED", object })}\n`;
   });
   server.sendToWatches("/api/v1/pods", lines.join(""));
-  await until("they are read", () => seen.length === 1);
+  await waitFor("they are read", () => seen.length === 1);
   assert.deepEqual(seen, ["bookmark 21"]);
 });
 
@@ -247,7 +248,7 @@ test("watch() of a kind from two lists closes the one when the other is refused"
   server.forbidden.add("watch /api/v1/serviceaccounts");
   const { revision } = await listAll(driver, "Profile");
   assert.equal(await codeOf(driver.watch({ kind: "Profile", revision, signal })), "DATASTORE_UNAUTHORIZED");
-  await until("the first one is closed", () => server.watchesOf("/api/v1/namespaces") === 0);
+  await waitFor("the first one is closed", () => server.watchesOf("/api/v1/namespaces") === 0);
 });
 
 test("a watch of two lists ends when one of them does, and each goes on from its own part", async (t) => {
@@ -260,7 +261,7 @@ test("a watch of two lists ends when one of them does, and each goes on from its
   server.put(object("Namespace", "n"));
   const { revision } = await listAll(driver, "Profile");
   const stream = await driver.watch({ kind: "Profile", revision, signal });
-  await until("both are there", () => server.watchesOf("/api/v1/serviceaccounts") === 1);
+  await waitFor("both are there", () => server.watchesOf("/api/v1/serviceaccounts") === 1);
   server.blackHole("/api/v1/serviceaccounts");
   server.put(object("ServiceAccount", "lost"));
   await clock.advance(60_000);
@@ -272,14 +273,14 @@ test("a watch of two lists ends when one of them does, and each goes on from its
   const parts = (event.revision ?? "").split("/");
   assert.deepEqual(parts, [String(server.objects.revision), revision.split("/")[1]]);
   const seen = follow(await driver.watch({ kind: "Profile", revision: event.revision ?? "", signal }));
-  await until("what was missed is there", () => seen.length === 1);
+  await waitFor("what was missed is there", () => seen.length === 1);
   assert.deepEqual(seen, ["added ksa.n.lost"]);
 });
 
 test("a reader that does not read holds the server up, and loses nothing", async (t) => {
   const { server, driver, clock } = await driverFixture(t);
   const stream = await watchTiers(driver, String(server.objects.revision));
-  await until("the server has it", () => server.watchesOf(TIERS) === 1);
+  await waitFor("the server has it", () => server.watchesOf(TIERS) === 1);
   const filler = "x".repeat(100_000);
   const count = 300;
   for (let i = 0; i < count; i++) {
@@ -287,16 +288,20 @@ test("a reader that does not read holds the server up, and loses nothing", async
     server.sendToWatches(TIERS, `${JSON.stringify({ type: "ADDED", object })}\n`);
   }
   let [unsent, turns] = [0, 0];
-  await until("the server cannot send more", () => {
-    const now = server.unsentBytes(TIERS);
-    turns = now > 0 && now === unsent ? turns + 1 : 0;
-    unsent = now;
-    return turns > 200;
-  });
+  await waitFor(
+    "the server cannot send more",
+    () => {
+      const now = server.unsentBytes(TIERS);
+      turns = now > 0 && now === unsent ? turns + 1 : 0;
+      unsent = now;
+      return turns > 200;
+    },
+    { intervalMs: 0 },
+  );
   // This silence is not the server's.
   for (let i = 0; i < 5; i++) await clock.advance(100_000);
   const seen = follow(stream);
-  await until("all is read", () => seen.length === count);
+  await waitFor("all is read", () => seen.length === count);
   assert.equal(seen.at(-1), `added t-${count - 1}`);
   stream.close();
 });

@@ -1,7 +1,6 @@
-import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
-import { ManualClock } from "@bulrush/base";
 import type { DatastoreKind, Problem } from "@bulrush/convert";
+import { ManualClock } from "@bulrush/testkit";
 import type { DatastoreDriver, Item, WatchStream } from "../../../api/driver.ts";
 import { datastoreCodeOf } from "../../../api/errors.ts";
 import { KubernetesDriver } from "../driver/kubernetes-driver.ts";
@@ -39,14 +38,6 @@ export async function driverFixture(
     await server.stop();
   });
   return { server, driver, clock, logged, problems: () => driver.problems() };
-}
-
-/** Waits, in real time, until something is so: bytes between two ends of a connection take as long as they take. */
-export async function until(what: string, isSo: () => boolean): Promise<void> {
-  for (const startMs = performance.now(); !isSo(); ) {
-    if (performance.now() - startMs > 30_000) assert.fail(`Not so after 30 s: ${what}`);
-    await new Promise((resolve) => setImmediate(resolve));
-  }
 }
 
 export interface Listed {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ManualClock } from "@bulrush/base";
+import { ManualClock } from "@bulrush/testkit";
 import { FakeApiServer, status } from "../testing/fake-api-server.ts";
 import { writerCompliance } from "../testing/writer-compliance.ts";
 import { KubernetesWriter } from "./kubernetes-writer.ts";

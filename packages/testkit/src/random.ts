@@ -1,6 +1,17 @@
-import { assert, type Random } from "@bulrush/base";
+import { assert, type Random, seededRandom } from "@bulrush/base";
 
-/** Random choices in the words of a generator. Everything follows from the source of randomness: the same, the same. */
+let random: Random | undefined;
+
+/**
+ * Replaces `Math.random` in tests and harnesses: one sequence per process, seeded on first use from BULRUSH_SEED
+ * (default 1). The test runner and the scenario runner print the seed.
+ */
+export function testRandom(): number {
+  random ??= seededRandom(Number(process.env["BULRUSH_SEED"] ?? 1));
+  return random();
+}
+
+/** Draws values from a random source. The same seed produces the same sequence of choices. */
 export class Choices {
   readonly #random: Random;
 
@@ -37,15 +48,8 @@ export class Choices {
     return out;
   }
 
-  /** What `make` makes, with this probability. */
+  /** Calls `make` with this probability. */
   maybe<T>(probability: number, make: () => T): T | undefined {
     return this.chance(probability) ? make() : undefined;
   }
-}
-
-/** An object without its undefined fields: how manifests leave things out. */
-export function definedFields<T extends object>(fields: T): { [K in keyof T]?: Exclude<T[K], undefined> } {
-  return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined)) as {
-    [K in keyof T]?: Exclude<T[K], undefined>;
-  };
 }

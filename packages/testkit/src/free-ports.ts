@@ -1,7 +1,7 @@
 import { randomInt } from "node:crypto";
 import { once } from "node:events";
 import { createServer } from "node:net";
-import { tryLock } from "./build-lock.ts";
+import { tryLock } from "./lock.ts";
 
 /** Below the ports that Linux gives to outgoing connections (32768 on), so that one stays free over a restart. */
 const FIRST = 20_000;

@@ -1,7 +1,7 @@
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
+import { tempDirectory } from "./files.ts";
 
 /** Runs the TypeScript blocks of a package's README, in order, as one program. `sourceDir` is its `src`. */
 export async function runReadme(sourceDir: string, packageName: string): Promise<void> {
@@ -9,12 +9,8 @@ export async function runReadme(sourceDir: string, packageName: string): Promise
   const blocks = [...readme.matchAll(/^```ts\n([\s\S]*?)^```$/gm)].map(([, code = ""]) => code);
   if (blocks.length === 0) throw new Error("The README has no code");
   const index = pathToFileURL(join(sourceDir, "index.ts")).href;
-  const directory = mkdtempSync(join(tmpdir(), "bulrush-readme-"));
-  try {
-    const file = join(directory, "readme.ts");
-    writeFileSync(file, blocks.join("\n").replaceAll(`"${packageName}"`, `"${index}"`));
-    await import(pathToFileURL(file).href);
-  } finally {
-    rmSync(directory, { recursive: true });
-  }
+  const directory = tempDirectory();
+  const file = join(directory, "readme.ts");
+  writeFileSync(file, blocks.join("\n").replaceAll(`"${packageName}"`, `"${index}"`));
+  await import(pathToFileURL(file).href);
 }

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { spawnSync } from "node:child_process";
+import { spawn, spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { join, relative } from "node:path";
 import { test } from "node:test";
@@ -67,4 +67,11 @@ export function kernelTests(file: string, define: () => void, options: KernelTes
   const command = ["unshare", ...namespaces, process.execPath, ...process.execArgv, file];
   assert.ok(process.execve !== undefined, "process.execve() is not available on this platform");
   process.execve("/usr/bin/env", ["env", ...command], { ...process.env, [MARK]: file, PATH });
+}
+
+/** A new network namespace, held by a child process that ends with `done`. Inside `kernelTests` only. */
+export async function otherNamespace(): Promise<{ readonly path: string; readonly done: () => void }> {
+  const child = spawn("unshare", ["-n", "sh", "-c", "echo ready; exec cat"], { stdio: ["pipe", "pipe", "inherit"] });
+  await new Promise((resolve) => child.stdout.once("data", resolve));
+  return { path: `/proc/${child.pid}/ns/net`, done: () => child.stdin.end() };
 }

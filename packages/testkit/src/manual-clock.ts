@@ -1,4 +1,4 @@
-import type { CancelTimer, Clock } from "./clock.ts";
+import type { CancelTimer, Clock } from "@bulrush/base";
 
 interface Timer {
   readonly dueMs: number;
@@ -7,7 +7,7 @@ interface Timer {
 }
 
 /**
- * A clock that stands still until it is told to move: for tests and for replays.
+ * A clock that moves only when a test calls `advance`.
  *
  * Invariant: no timer that waits is due before `nowMs`.
  */

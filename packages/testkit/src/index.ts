@@ -1,0 +1,11 @@
+export { CertificateAuthority, type Identity, type IdentityOptions } from "./certificates.ts";
+export { FaultProxy } from "./fault-proxy.ts";
+export { assertGolden, tempDirectory } from "./files.ts";
+export { freePorts } from "./free-ports.ts";
+export { tryLock } from "./lock.ts";
+export { ManualClock } from "./manual-clock.ts";
+export { kernelTests, otherNamespace, skipWithoutDscp, skipWithoutNamespaces } from "./namespaces.ts";
+export { Choices, testRandom } from "./random.ts";
+export { type RecordingLogger, recordingLogger } from "./recording-logger.ts";
+export { runReadme } from "./run-readme.ts";
+export { type Check, waitFor } from "./wait-for.ts";
