@@ -54,20 +54,22 @@ export type {
   RuleProtocol,
   ServiceAccountMatch,
 } from "./dataplane/rule.ts";
-export { BucketDigests, bucketCountFor, bucketCountOf, bucketOf } from "./sync/bucket-digests.ts";
+export {
+  BucketDigests,
+  bucketCountFor,
+  bucketCountOf,
+  bucketOf,
+  decodeDigests,
+  sumHashes,
+} from "./sync/bucket-digests.ts";
 export {
   decodeClientMessage,
-  decodeMessage,
   decodeServerMessage,
   encodeMessage,
-  type EncodeOptions,
   frameMessage,
-  framePackedMessage,
-  type PackedMessage,
 } from "./sync/codec.ts";
 export { PROTO_ERROR_CODES, ProtoError, type ProtoErrorCode } from "./sync/errors.ts";
 export { checkIdentity, identityOf, type IdentityRule, type PeerIdentity } from "./sync/identity.ts";
-export { type KVListMaker, KVPacking, PackedKV } from "./sync/kv-packing.ts";
 export { CLIENT_MESSAGE_LIMITS, type DecodeLimits, SERVER_MESSAGE_LIMITS } from "./sync/limits.ts";
 export { problemText, type ProtectionReport, protectionReport } from "./sync/protection-report.ts";
 export {
@@ -81,6 +83,7 @@ export {
   type KV,
   type Ping,
   type Pong,
+  PROTOCOL_VERSION,
   type Reject,
   REJECT_CODES,
   type RejectCode,
@@ -98,5 +101,4 @@ export {
 } from "./sync/message.ts";
 export { revisionNumber } from "./sync/revision.ts";
 export { hashValue } from "./sync/value-hash.ts";
-export { negotiateVersion, OLDEST_PROTOCOL_VERSION, PROTOCOL_VERSION, PROTOCOL_VERSIONS } from "./sync/versions.ts";
 export { websocketHeader } from "./sync/websocket.ts";

@@ -79,7 +79,7 @@ class Script {
 function welcome(resume: "snapshot" | "deltas", sequence: number): ServerMessage {
   return {
     type: "welcome",
-    version: 2,
+    version: 1,
     epoch: "e1",
     syncer: "felix",
     resume,

@@ -12,7 +12,6 @@ import { guardedWorld, nftGeneration, startGuardedTraffic } from "../harness/lab
 import type { Scenario, ScenarioFigures, ScenarioOptions } from "./scenario.ts";
 
 const NODES = ["host-a", "host-b", "host-c"] as const;
-const PREVIOUS_PROTOCOL = { NODE_OPTIONS: `--import=${new URL("../previous-protocol/main.ts", import.meta.url).href}` };
 
 /** Pods over three hosts, so that there are flows inside a host and between any two. */
 export function spread(resources: readonly Resource[]): Resource[] {
@@ -53,12 +52,10 @@ class Story {
     this.#options = options;
   }
 
-  /** Programs of the protocol's previous version are replaced while traffic flows: Typhas first, then agents. */
+  /** Replaces every process while traffic flows: Typhas first, then agents. */
   async upgrade(): Promise<void> {
     const world = this.#world;
     const wires = { cluster: world };
-    for (const { name, logFile } of [...world.typhas, ...world.agents])
-      if (!/speaking version \d+/.test(readFileSync(logFile, "utf8"))) throw new Error(`${name} is not an old one`);
     await world.sync(guardedWorld().filter(({ kind }) => kind !== "Node"));
     const traffic = await startGuardedTraffic(wires);
     try {
@@ -76,7 +73,7 @@ class Story {
     } finally {
       await traffic.stop();
     }
-    this.#options.progress("upgraded from the previous protocol version, and through an outage of the API server");
+    this.#options.progress("completed a rolling restart and an API server outage");
   }
 
   /** Kills the API server. Agents must stay ready, and no process may exit. */
@@ -147,7 +144,7 @@ async function run({ progress, ...rest }: ScenarioOptions): Promise<ScenarioFigu
   const options: ScenarioOptions = { ...rest, progress: (text) => progress(`${seconds()}: ${text}`) };
   const world = await ClusterWorld.create(NODES);
   try {
-    await world.start(2, PREVIOUS_PROTOCOL);
+    await world.start(2);
     options.progress("2 Typhas and 3 agents are ready");
     const story = new Story(world, options);
     await story.upgrade();

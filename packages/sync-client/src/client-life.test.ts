@@ -4,7 +4,7 @@ import type { KV } from "@bulrush/proto";
 import { recordingLogger, waitFor } from "@bulrush/testkit";
 import { deltaOf, kv, reaccept, startClient, sync, welcome } from "./testing/fixture.ts";
 import { ScriptedServer } from "./testing/scripted-server.ts";
-import { scene } from "./client-scene.ts";
+import { scene } from "./testing/client-fixture.ts";
 
 test("stop() closes the connection, leaves no timer, and nothing is called after it", async (t) => {
   const server = await ScriptedServer.start();

@@ -17,7 +17,7 @@ import {
   snapshotOf,
 } from "./testing/fixture.ts";
 import { type Peer, ScriptedServer } from "./testing/scripted-server.ts";
-import { scene } from "./client-scene.ts";
+import { scene } from "./testing/client-fixture.ts";
 
 test("a client says hello, takes the snapshot, the changes and the status in order, and acks", async (t) => {
   const { client, recorder, server } = await scene(t);
@@ -252,7 +252,7 @@ for (const [pingIntervalMs, readTimeoutMs, silenceMs] of [
     const { client, clock, server, recorder } = fixture;
     const peer = await server.accept();
     await peer.next("hello");
-    const facts = pingIntervalMs === undefined ? { version: 2 } : { version: 3, pingIntervalMs };
+    const facts = pingIntervalMs === undefined ? {} : { pingIntervalMs };
     peer.send(welcome(facts), ...snapshotOf(10, [kv("a")]), IN_SYNC);
     await waitFor("the client is in sync", () => recorder.calls.includes("in-sync"));
     await clock.advance(silenceMs - 1);

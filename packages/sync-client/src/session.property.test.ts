@@ -4,6 +4,7 @@ import {
   BucketDigests,
   bucketCountOf,
   bucketOf,
+  decodeDigests,
   type ClientMessage,
   hashValue,
   type Hello,
@@ -77,7 +78,7 @@ class ModelServer {
   answer({ resume, digests }: Hello): ServerMessage[] {
     const welcome = (more: Partial<Welcome>): Welcome => ({
       type: "welcome",
-      version: 2,
+      version: 1,
       epoch: this.epoch,
       syncer: "felix",
       resume: "snapshot",
@@ -92,8 +93,9 @@ class ModelServer {
     if (digests === undefined) return [welcome({}), ...this.#snapshot(all), this.status()];
     const own = new BucketDigests();
     for (const [path, value] of this.state) own.add(path, hashValue(path, value));
-    const buckets = own.differing(digests);
     const count = bucketCountOf(digests);
+    const ours = decodeDigests(own.encode(count));
+    const buckets = decodeDigests(digests).flatMap((digest, bucket) => (digest === ours[bucket] ? [] : [bucket]));
     const kvs = all.filter(({ path }) => buckets.includes(bucketOf(path, count)));
     return [welcome({ resume: "buckets", buckets }), ...this.#snapshot(kvs), this.status()];
   }

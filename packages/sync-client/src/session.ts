@@ -5,7 +5,6 @@ import {
   type Goodbye,
   type Hello,
   type KV,
-  OLDEST_PROTOCOL_VERSION,
   type Ping,
   PROTOCOL_VERSION,
   type Reject,
@@ -141,7 +140,7 @@ export class Session {
   #onWelcome(welcome: Welcome): void {
     const { stream, syncer } = this.#options;
     const { version, epoch, sequence } = welcome;
-    if (version < OLDEST_PROTOCOL_VERSION || version > PROTOCOL_VERSION)
+    if (version !== PROTOCOL_VERSION)
       throw broken(`Server speaks version ${version} of the protocol, not ${PROTOCOL_VERSION}`);
     if (welcome.syncer !== syncer) throw broken(`Server serves ${welcome.syncer}, not ${syncer}`);
     if (welcome.resume === "deltas") {

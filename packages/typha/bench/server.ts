@@ -12,7 +12,7 @@ import { seededRandom, systemClock } from "@bulrush/base";
 import { keepNurserySmall } from "@bulrush/base/heap";
 import { createMetrics, silentLogger } from "@bulrush/service";
 import { SnapshotCache } from "../src/cache/snapshot-cache.ts";
-import { createFrameEncoders } from "../src/pipeline/frame-encoder.ts";
+import { createFrameEncoder } from "../src/cache/frames.ts";
 import { CacheFeeder } from "../src/pipeline/cache-feeder.ts";
 import { SyncListener } from "../src/server/listener.ts";
 import { createServerMetrics } from "../src/server/server-metrics.ts";
@@ -29,8 +29,8 @@ const workload = new Workload(Number(keys), { isKept: lean !== "lean" });
 const clock = systemClock();
 const metrics = createServerMetrics(createMetrics());
 const yieldTurn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
-const encoders = createFrameEncoders(() => server.connectionCount);
-const cache = new SnapshotCache({ syncer: "felix", epoch: "bench", nowMs: clock.nowMs(), ...encoders, yieldTurn });
+const encodeFrame = createFrameEncoder(() => server.connectionCount);
+const cache = new SnapshotCache({ syncer: "felix", epoch: "bench", nowMs: clock.nowMs(), encodeFrame, yieldTurn });
 const feeder = new CacheFeeder({ cache, clock, yieldTurn, maxBatch: 100 });
 const server: SyncServer = new SyncServer({
   // The machine may be busy with other things: nobody is cut for that.

@@ -1,5 +1,5 @@
 import type { AddressInfo } from "node:net";
-import { type Clock, messageOf, must, sleep } from "@bulrush/base";
+import { type Clock, messageOf, sleep } from "@bulrush/base";
 import type { DatastoreDriver, DatastoreWriter } from "@bulrush/datastore";
 import { formatProblem, type Problem } from "@bulrush/convert";
 import { type SyncerType, SYNCER_TYPES } from "@bulrush/proto";
@@ -345,7 +345,7 @@ class WiredTypha implements Typha {
     const cache = this.#pipelines.find(({ type }) => type === syncer)?.cache;
     if (cache === undefined) return undefined;
     const { sequence, status } = cache.head;
-    return { epoch: cache.epoch, sequence, status, kvs: must(cache.kvsAt(sequence), "the head") };
+    return { epoch: cache.epoch, sequence, status, kvs: cache.head.snapshot.kvs() };
   }
 
   /** A console that cannot be read is said, and missing; the API is served without it. */

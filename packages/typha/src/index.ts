@@ -1,13 +1,3 @@
-export { Breadcrumb, type BreadcrumbParts } from "./cache/breadcrumb.ts";
-export type { FrameEncoder } from "./cache/encode-kvs.ts";
-export type { Snapshot } from "./cache/snapshot.ts";
-export {
-  type CacheCounters,
-  type PublishInput,
-  type PublishResult,
-  SnapshotCache,
-  type SnapshotCacheOptions,
-} from "./cache/snapshot-cache.ts";
 export type { CompareAnswer, ComparedKV, CompareQuestion } from "./admin/compare.ts";
 export type { CachesView, CacheView, ClientsView, ClientView, KindView, NodesView, StatusView } from "./admin/views.ts";
 export { DEFAULT_CONFIG_FILE, loadTyphaConfig, RANDOM_PORT } from "./config/load-typha-config.ts";

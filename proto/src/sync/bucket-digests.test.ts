@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { BucketDigests, bucketCountFor, bucketCountOf, bucketOf } from "./bucket-digests.ts";
+import { BucketDigests, bucketCountFor, bucketCountOf, bucketOf, decodeDigests, sumHashes } from "./bucket-digests.ts";
 import { hashValue } from "./value-hash.ts";
 
 /** Bytes 1 to 16, and 255 sixteen times. */
@@ -73,25 +73,17 @@ test("bucketCountOf() reads what encode() gives", () => {
   for (let count = 1; count <= 1024; count *= 2) assert.equal(bucketCountOf(new BucketDigests(count).encode()), count);
 });
 
-test("differing() names exactly the buckets whose KVs differ, whatever the order and the number of buckets", () => {
-  const kvs = fc.dictionary(fc.string({ maxLength: 3 }), fc.integer({ min: 0, max: 2 }), { maxKeys: 40 });
+test("sumHashes() agrees with the digests that a client maintains incrementally", () => {
+  const kvs = fc.dictionary(fc.string({ maxLength: 3 }), fc.nat(2), { maxKeys: 40 });
   fc.assert(
-    fc.property(kvs, kvs, fc.integer({ min: 0, max: 10 }), (ours, theirs, bits) => {
-      const server = new BucketDigests();
-      // What was there before leaves no trace.
-      for (const [path, value] of Object.entries(theirs)) server.add(path, hashValue(path, value));
-      for (const [path, value] of Object.entries(ours)) server.add(path, hashValue(path, value));
-      for (const [path, value] of Object.entries(theirs)) server.remove(path, hashValue(path, value));
-      const client = new BucketDigests(2 ** bits);
-      for (const [path, value] of Object.entries(theirs).reverse()) client.add(path, hashValue(path, value));
-      const paths = new Set([...Object.keys(ours), ...Object.keys(theirs)]);
-      const wanted = new Set(
-        [...paths].filter((path) => ours[path] !== theirs[path]).map((path) => bucketOf(path, 2 ** bits)),
-      );
-      assert.deepEqual(
-        server.differing(client.encode()),
-        [...wanted].sort((a, b) => a - b),
-      );
+    fc.property(kvs, fc.nat(6), (values, bits) => {
+      const client = new BucketDigests();
+      const buckets = Array.from({ length: 2 ** bits }, (): string[] => []);
+      for (const [path, value] of Object.entries(values)) {
+        client.add(path, hashValue(path, value));
+        buckets[bucketOf(path, buckets.length)]?.unshift(hashValue(path, value));
+      }
+      assert.deepEqual(decodeDigests(client.encode(buckets.length)), buckets.map(sumHashes));
     }),
   );
 });

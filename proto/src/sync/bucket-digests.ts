@@ -1,6 +1,6 @@
 import { assert } from "@bulrush/base";
 
-/** The most buckets that a client may name, and the finest that a server keeps. */
+/** The most buckets that a client may name. */
 export const MAX_BUCKETS = 1024;
 /** Keys for each bucket that `bucketCountFor` aims at. */
 const KEYS_PER_BUCKET = 8;
@@ -77,26 +77,6 @@ export class BucketDigests {
     return bytes.toString("base64");
   }
 
-  /**
-   * The buckets, ascending, of as many as `text` has, in which these digests are others than those of `text`, a hello's
-   * digests with at most as many buckets as these.
-   */
-  differing(text: string): number[] {
-    const bytes = Buffer.from(text, "base64");
-    const count = bytes.length / BYTES;
-    assert(isBucketCount(count) && count <= this.bucketCount, () => `Digests of ${count} buckets were not checked`);
-    const own = this.#folded(count);
-    const buckets: number[] = [];
-    for (let bucket = 0; bucket < count; bucket++) {
-      for (let i = bucket * WORDS; i < (bucket + 1) * WORDS; i++) {
-        if (own[i] === bytes.readUInt32LE(i * 4)) continue;
-        buckets.push(bucket);
-        break;
-      }
-    }
-    return buckets;
-  }
-
   #folded(count: number): Uint32Array {
     const finer = this.bucketCount / count;
     if (finer === 1) return this.#words;
@@ -107,6 +87,22 @@ export class BucketDigests {
     }
     return folded;
   }
+}
+
+/** Splits the validated `digests` field of a hello into one digest per bucket, in the form of {@link sumHashes}. */
+export function decodeDigests(text: string): string[] {
+  const bytes = Buffer.from(text, "base64");
+  return Array.from({ length: bucketCountOf(text) }, (_, i) => bytes.toString("latin1", i * BYTES, (i + 1) * BYTES));
+}
+
+/** Computes a bucket's digest from the `hashValue` of each of its KVs, or from the digests of its sub-buckets. */
+export function sumHashes(hashes: readonly string[]): string {
+  const bytes = Buffer.allocUnsafe(BYTES);
+  for (let i = 0; i < WORDS; i++) {
+    const word = hashes.reduce((sum, hash) => (sum + wordOf(hash, i)) >>> 0, 0);
+    bytes.writeUInt32LE(word, i * 4);
+  }
+  return bytes.toString("latin1");
 }
 
 /** How many buckets checked digests have. */

@@ -3,9 +3,9 @@ import { test } from "node:test";
 import { constants, zstdCompressSync } from "node:zlib";
 import fc from "fast-check";
 import { pack } from "msgpackr";
-import { catchProto } from "./catch-proto.ts";
+import { catchProto } from "../testing/catch-proto.ts";
 import { decodeClientMessage, decodeMessage, decodeServerMessage, encodeMessage } from "./codec.ts";
-import type { ProtoErrorCode } from "./errors.ts";
+import { ProtoError, type ProtoErrorCode } from "./errors.ts";
 import { CLIENT_MESSAGE_LIMITS, type DecodeLimits, SERVER_MESSAGE_LIMITS } from "./limits.ts";
 import type { Delta, KV, SyncMessage } from "./message.ts";
 
@@ -76,7 +76,7 @@ const BAD_FRAMES: readonly (readonly [string, Buffer, ProtoErrorCode, string?])[
   ["sequence of 64 bits", plain([0x92, 3, 0xcf, ...Array<number>(8).fill(255)]), "PROTO_BAD_FIELD", "ack.sequence"],
   ["time that is no number", loose([2, Number.NaN]), "PROTO_BAD_FIELD", "pong.pingSentAtMs"],
   ["endless time", loose([2, Number.POSITIVE_INFINITY]), "PROTO_BAD_FIELD", "pong.pingSentAtMs"],
-  ["hello of version 0", loose([1, 0, "h", "felix", "", "c"]), "PROTO_BAD_FIELD", "hello.version"],
+  ["hello of version -1", loose([1, -1, "h", "felix", "", "c"]), "PROTO_BAD_FIELD", "hello.version"],
   ["hello without host", loose([1, 1, "", "felix", "", "c"]), "PROTO_BAD_FIELD", "hello.hostname"],
   ["hello of a long host", loose([1, 1, "h".repeat(254), "felix", "", "c"]), "PROTO_BAD_FIELD", "hello.hostname"],
   ["hello of an unknown syncer", loose([1, 1, "h", "cats", "", "c"]), "PROTO_BAD_FIELD", "hello.syncer"],
@@ -206,6 +206,55 @@ for (const [what, kv, code] of UNSENDABLE) {
     assert.ok(decodeServerMessage(encodeMessage(deltaOf([kvOf(1)]))));
   });
 }
+
+test("encodeMessage() enforces the decoder's limits on KV count and frame size", () => {
+  const many = Array.from({ length: SERVER_MESSAGE_LIMITS.maxKVs + 1 }, () => kvOf(1));
+  assert.equal(catchProto(() => encodeMessage(deltaOf(many))).code, "PROTO_TOO_BIG");
+  const encodeString = (length: number): Buffer => encodeMessage(deltaOf([kvOf("x".repeat(length))]));
+  const longest = SERVER_MESSAGE_LIMITS.maxFrameBytes - (encodeString(100_000).length - 100_000);
+  assert.equal(decodeServerMessage(encodeString(longest)).type, "delta");
+  assert.equal(catchProto(() => encodeString(longest + 1)).code, "PROTO_TOO_BIG");
+});
+
+test("encodeMessage() truncates an overlong reason and peer list", () => {
+  const reject = { type: "reject", code: "identity", reason: "x".repeat(2000), retryAfterMs: 0, peers } as const;
+  const expected = { ...reject, reason: "x".repeat(1024), peers: peers.slice(0, 64) };
+  assert.deepEqual(decodeServerMessage(encodeMessage(reject)), expected);
+});
+
+test("field names that are special to JavaScript or msgpackr do not affect other values", () => {
+  for (const field of ["__keys__", "__proto__", "constructor", "toJSON", "hasOwnProperty"]) {
+    const parent = `before${field}`;
+    const hostile = [kvOf({ [parent]: 1, [field]: 2 }), kvOf({ constructor: 1, [field]: 2 })];
+    assert.equal(decodeServerMessage(encodeMessage(deltaOf(hostile))).type, "delta");
+    const message = deltaOf([kvOf({ [parent]: 1 })]);
+    assert.deepEqual(decodeServerMessage(encodeMessage(message)), message);
+  }
+});
+
+test("any value is either rejected by the encoder or accepted by the decoder", () => {
+  const anything = fc.anything({
+    withBigInt: true,
+    withBoxedValues: true,
+    withDate: true,
+    withMap: true,
+    withNullPrototype: true,
+    withSet: true,
+    withTypedArray: true,
+  });
+  fc.assert(
+    fc.property(anything, (value) => {
+      let frame: Buffer;
+      try {
+        frame = encodeMessage(deltaOf([kvOf(value)]));
+      } catch (error) {
+        return error instanceof ProtoError;
+      }
+      return decodeServerMessage(frame).type === "delta";
+    }),
+    { numRuns: 500 },
+  );
+});
 
 test("encodeMessage() gives every frame bytes of its own", () => {
   const first = encodeMessage(deltaOf([kvOf("first")]));

@@ -3,12 +3,9 @@ import { decodeFields, encodeFields } from "./field.ts";
 import { bodyOf, CODEC_PLAIN, CODEC_ZSTD, compressBody } from "./frame.ts";
 import { checkKVCount } from "./kv.ts";
 import { CLIENT_MESSAGE_LIMITS, type DecodeLimits, SERVER_MESSAGE_LIMITS } from "./limits.ts";
-import type { ClientMessage, Delta, ServerMessage, SnapshotChunk, SyncMessage } from "./message.ts";
-import type { MessageTable } from "./message-table.ts";
-import { packBody } from "./pack.ts";
-import type { PackedKVs } from "./packed-kvs.ts";
-import { MESSAGE_TABLES } from "./tables.ts";
-import { unpackBody } from "./unpack.ts";
+import type { ClientMessage, ServerMessage, SyncMessage } from "./message.ts";
+import { packBody, unpackBody } from "./msgpack.ts";
+import { MESSAGE_TABLES, type MessageTable } from "./tables.ts";
 import { websocketHeaderBytes, writeWebsocketHeader } from "./websocket.ts";
 
 /**
@@ -54,20 +51,13 @@ export function frameMessage(message: ServerMessage, options: EncodeOptions = {}
   return encodeAfter(message, options, true);
 }
 
-/** A message whose KVs are packed already. */
-export type PackedMessage = (Omit<SnapshotChunk, "kvs"> | Omit<Delta, "kvs">) & { readonly kvs: PackedKVs };
-
-/** {@link frameMessage} of packed KVs: the same bytes, but for the ids of the records. */
-export function framePackedMessage(message: PackedMessage, options: EncodeOptions = {}): Buffer {
-  return encodeAfter(message as unknown as SyncMessage, options, true);
-}
-
 function encodeAfter(message: SyncMessage, options: EncodeOptions, withHeader: boolean): Buffer {
   const table = TABLES_BY_TYPE[message.type] as AnyTable;
+  if ("kvs" in message) checkKVCount(message.kvs, SERVER_MESSAGE_LIMITS.maxKVs, `${message.type}.kvs`);
   const packed = packBody(encodeFields(table.fields, message, [table.id]));
-  if (packed.length > SERVER_MESSAGE_LIMITS.maxBodyBytes)
+  if (1 + packed.length > SERVER_MESSAGE_LIMITS.maxFrameBytes)
     throw new ProtoError("PROTO_TOO_BIG", `A ${message.type} message has ${packed.length} bytes`, {
-      data: { bytes: packed.length, limit: SERVER_MESSAGE_LIMITS.maxBodyBytes },
+      data: { bytes: packed.length, limit: SERVER_MESSAGE_LIMITS.maxFrameBytes },
     });
   let codec = CODEC_PLAIN;
   let body = packed;

@@ -2,7 +2,7 @@ import { ProtoError } from "./errors.ts";
 
 /** How one field stands on the wire. `decode` throws PROTO_BAD_FIELD naming the field. */
 export interface FieldType<T> {
-  /** The type in the words of the README's tables; part of the schema hash. */
+  /** The type in the words of the README's tables. */
   readonly spec: string;
   readonly optional: boolean;
   encode(value: T): unknown;
@@ -20,7 +20,8 @@ function describe(raw: unknown): string {
   return Array.isArray(raw) ? "an array" : "a map or record";
 }
 
-function plain<T>(spec: string, isValid: (raw: unknown) => boolean): FieldType<T> {
+/** A field that has the same form in memory and on the wire. */
+export function plain<T>(spec: string, isValid: (raw: unknown) => boolean): FieldType<T> {
   return {
     spec,
     optional: false,
@@ -91,6 +92,11 @@ export function list<T>(item: FieldType<T>, max: number): FieldType<readonly T[]
       return raw.map((value, index) => item.decode(value, `${field}[${index}]`));
     },
   };
+}
+
+/** An advisory string or list. The encoder cuts it to `max` so that the peer can still decode the message. */
+export function truncated<T extends string | readonly unknown[]>(type: FieldType<T>, max: number): FieldType<T> {
+  return { ...type, encode: (value) => type.encode(value.slice(0, max) as T) };
 }
 
 /** The fields of `T` in wire order: one element of an array each. Order is position; see {@link encodeFields}. */

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import { test } from "node:test";
-import { catchProto } from "./catch-proto.ts";
+import { catchProto } from "../testing/catch-proto.ts";
 import { decodeMessage, encodeMessage, frameMessage } from "./codec.ts";
 import { type DecodeLimits, SERVER_MESSAGE_LIMITS } from "./limits.ts";
 import type { ServerMessage, SyncMessage } from "./message.ts";
@@ -24,7 +24,7 @@ const GOLDEN: Readonly<Record<string, Golden>> = {
   "hello-first": ours(hello as SyncMessage),
   "hello-digests": ours({
     ...hello,
-    version: 2,
+    version: 1,
     resume: { epoch: "e-1", sequence: 300 },
     digests: "AAECAwQFBgcICQoLDA0ODw==",
     revision: 500,
@@ -51,7 +51,7 @@ const GOLDEN: Readonly<Record<string, Golden>> = {
   }),
   "welcome-buckets": ours({
     type: "welcome",
-    version: 2,
+    version: 1,
     epoch: "e-2",
     syncer: "felix",
     resume: "buckets",
@@ -62,7 +62,7 @@ const GOLDEN: Readonly<Record<string, Golden>> = {
   }),
   "welcome-pings": ours({
     type: "welcome",
-    version: 3,
+    version: 1,
     epoch: "e-1",
     syncer: "felix",
     resume: "deltas",

@@ -2,7 +2,7 @@ import { SYNCER_TYPES, type SyncerType, type SyncStatus, type UpdateType } from 
 import type { ProtectionReport } from "./protection-report.ts";
 
 /**
- * The sync protocol's messages, as both ends hold them. The codec, the version history and the golden frames stand
+ * The sync protocol's messages, as both ends hold them. The codec and the golden frames stand
  * beside this file; the language-neutral truth is proto/README.md.
  *
  * ```
@@ -21,6 +21,8 @@ export const SYNC_PATH = "/v1/sync";
 export const SYNC_SUBPROTOCOL = "bulrush.sync.v1";
 /** The port of upstream's Typha. */
 export const SYNC_PORT = 5473;
+/** Increment when a message or a value changes shape after a release. See "Versions" in proto/README.md. */
+export const PROTOCOL_VERSION = 1;
 
 export { SYNCER_TYPES, type SyncerType };
 
@@ -33,7 +35,7 @@ export type ServerMessage = Welcome | SnapshotChunk | SnapshotEnd | Delta | Stat
 /** First message of a client. */
 export interface Hello {
   readonly type: "hello";
-  /** Schema version that the client speaks at most (see versions.ts). */
+  /** The highest protocol version that the client supports. */
   readonly version: number;
   readonly hostname: string;
   readonly syncer: SyncerType;
@@ -81,7 +83,7 @@ export interface Welcome {
    * may turn away before anything is sent.
    */
   readonly staleSinceMs?: number;
-  /** Time between the server's pings, to which it adds up to a tenth: what silence means depends on it. Since version 3. */
+  /** Time between the server's pings, to which it adds up to a tenth: what silence means depends on it. */
   readonly pingIntervalMs?: number;
 }
 

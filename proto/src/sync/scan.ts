@@ -1,6 +1,12 @@
 import { ProtoError } from "./errors.ts";
 import { MAX_DEPTH, maxContainers } from "./limits.ts";
-import { DEFINITION_COST, MAX_RECORD_FIELDS, RECORD_ID_COUNT, RECORD_ID_MIN } from "./records.ts";
+
+/** Record IDs reuse the tokens of the MessagePack integers 64 to 127. */
+const RECORD_ID_MIN = 0x40;
+const RECORD_ID_COUNT = 64;
+const MAX_RECORD_FIELDS = 256;
+/** A record definition counts as this many containers. */
+const DEFINITION_COST = 8;
 
 /** Extension types (MessagePack extensions as msgpackr uses them). */
 const EXT_RECORD = 0x72;

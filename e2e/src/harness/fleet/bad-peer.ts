@@ -26,7 +26,7 @@ export function badPeer(way: BadWay, port: number, tls: TLSMaterial, name: strin
   if (way === "silent") return socket;
   const hello = encodeMessage({
     type: "hello",
-    version: 2,
+    version: 1,
     hostname: name,
     syncer: "felix",
     info: "bad",

@@ -48,7 +48,7 @@ export function compareWith(cache: SnapshotCache, { kvs }: CompareQuestion): Com
 }
 
 function isHeld(cache: SnapshotCache, kv: ComparedKV): boolean {
-  const held = cache.get(kv.path);
+  const held = cache.head.snapshot.get(kv.path);
   if ("includes" in kv) return held !== undefined && isPartOf(kv.includes, plainValue(held.value as Value));
   const hash = held === undefined ? null : Buffer.from(hashValue(kv.path, held.value), "latin1").toString("base64");
   return hash === kv.hash;

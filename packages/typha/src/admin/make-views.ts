@@ -59,7 +59,7 @@ function cacheView(pipeline: Pipeline, propagation: PropagationView): CacheView 
     epoch: cache.epoch,
     sequence: head.sequence,
     status: head.status,
-    keys: cache.size,
+    keys: cache.head.snapshot.size,
     changedAt: new Date(head.timestampMs).toISOString(),
     upstreamAgeMs: Math.round(pipeline.upstreamAgeMs()),
     flushWindowMs: pipeline.flushWindowMs,

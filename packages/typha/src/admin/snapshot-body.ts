@@ -1,8 +1,7 @@
 import { Readable } from "node:stream";
-import { must } from "@bulrush/base";
 import type { SyncStatus } from "@bulrush/model";
 import { encodeMessage, type KV } from "@bulrush/proto";
-import { encodeKVs } from "../cache/encode-kvs.ts";
+import { encodeSnapshotFrames } from "../cache/frames.ts";
 
 /** What a stream holds at one sequence. */
 export interface SnapshotView {
@@ -14,8 +13,6 @@ export interface SnapshotView {
 
 /** KVs that are encoded together: some 100 KB. */
 const KVS_PER_FRAME = 256;
-/** Frames of several KVs are split when they get larger. */
-const MAX_FRAME_BYTES = 1024 * 1024;
 const LENGTH_BYTES = 4;
 
 /**
@@ -34,14 +31,7 @@ export function snapshotBody(view: SnapshotView): Readable {
 
 async function* framesOf({ sequence, status, kvs }: SnapshotView): AsyncGenerator<Buffer> {
   for (let i = 0; i < kvs.length; i += KVS_PER_FRAME) {
-    const frames: Buffer[] = [];
-    encodeKVs(
-      kvs.slice(i, i + KVS_PER_FRAME),
-      MAX_FRAME_BYTES,
-      (part) => encodeMessage({ type: "snapshot", kvs: part }),
-      // What no client could read never got into the cache.
-      ({ frame }) => frames.push(must(frame, "the frame of a cached KV")),
-    );
+    const frames = encodeSnapshotFrames(kvs.slice(i, i + KVS_PER_FRAME), encodeMessage);
     for (const frame of frames) yield withLength(frame);
     await new Promise((resolve) => setImmediate(resolve));
   }

@@ -1,190 +1,134 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { setImmediate as turn } from "node:timers/promises";
+import { must } from "@bulrush/base";
+import type { SyncStatus } from "@bulrush/model";
+import { BucketDigests, bucketOf, decodeServerMessage, encodeMessage, hashValue, type KV } from "@bulrush/proto";
 import fc from "fast-check";
-import type { KV, ServerMessage } from "@bulrush/proto";
-import type { SyncStatus, Update, Value } from "@bulrush/model";
+import { settingUpdate } from "../testing/updates.ts";
 import type { Breadcrumb } from "./breadcrumb.ts";
-import { SnapshotCache } from "./snapshot-cache.ts";
+import { SnapshotCache, type SnapshotCacheOptions } from "./snapshot-cache.ts";
 
-const RUNS = process.env["BULRUSH_LONG_TESTS"] === "1" ? 20_000 : 300;
+const numRuns = process.env["BULRUSH_LONG_TESTS"] === "1" ? 20_000 : 200;
 
-interface Publish {
-  readonly type: "publish";
-  readonly updates: readonly { readonly key: number; readonly value: number | undefined }[];
-  readonly status: SyncStatus | undefined;
-}
-/** `turn`: lets everybody who yielded go on. */
-type Step = Publish | { readonly type: "join" } | { readonly type: "turn" };
+const CANDIDATES = Array.from({ length: 40_000 }, (_, i) => `k${i}`);
+/** The last four share a leaf of the trie. */
+const PATHS = [...CANDIDATES.slice(0, 8), ...CANDIDATES.filter((path) => bucketOf(path, 4096) === 7).slice(0, 4)];
 
-const PUBLISH: fc.Arbitrary<Publish> = fc.record({
-  type: fc.constant("publish" as const),
-  updates: fc.array(fc.record({ key: fc.nat(11), value: fc.oneof(fc.nat(2), fc.constant(undefined)) }), {
-    maxLength: 6,
-  }),
-  status: fc.constantFrom<SyncStatus | undefined>(undefined, undefined, "resync", "in-sync"),
+const updates = fc.array(
+  fc
+    .tuple(fc.constantFrom(...PATHS), fc.nat(3), fc.nat(99))
+    .map(([path, value, revision]) => settingUpdate(`${value === 0 ? `-${path}` : `${path}=${value}`}@${revision}`)),
+);
+const publishInput = fc.record({
+  updates,
+  status: fc.constantFrom<SyncStatus | undefined>(undefined, "resync", "in-sync"),
+  nowMs: fc.constant(0),
+});
+const settings = fc.record({
+  maxBatch: fc.constantFrom(1, 2, 100),
+  retainBytes: fc.constantFrom(0, 10_000, 1e9),
+  reuseBytes: fc.constantFrom(0, 5000, 1e9),
+  chunkBytes: fc.constantFrom(1, 300, 1e9),
 });
 
-const STEP: fc.Arbitrary<Step> = fc.oneof(
-  PUBLISH,
-  fc.record({ type: fc.constant("join" as const) }),
-  fc.record({ type: fc.constant("turn" as const) }),
-);
-
-/** What one reader saw, from its snapshot to the head. */
-interface Reader {
-  readonly messages: ServerMessage[];
-  sequence: number;
+function createCache(options: Partial<SnapshotCacheOptions>): SnapshotCache {
+  const defaults = { syncer: "felix", epoch: "e", nowMs: 0, encodeFrame: encodeMessage, yieldTurn: turn } as const;
+  return new SnapshotCache({ ...defaults, ...options });
 }
 
-test("snapshot() belongs to one sequence and loses nothing when publishes come at every yield", async () => {
-  await fc.assert(
-    fc.asyncProperty(
-      fc.array(STEP, { maxLength: 40 }),
-      fc.constantFrom(1, 2, 3, 8),
-      fc.constantFrom(1, 2, 100),
-      fc.constantFrom(0, 3, 1000),
-      // One more at each yield of a build, while there are any left.
-      fc.array(PUBLISH, { maxLength: 60 }),
-      async (steps, slotsPerChunk, maxBatch, reuseBytes, atYields) => {
-        const codec = new NumberedMessages();
-        const turns: (() => void)[] = [];
-        const left = [...atYields];
-        const cache = new SnapshotCache({
-          syncer: "felix",
-          epoch: "e",
-          nowMs: 0,
-          maxBatch,
-          slotsPerChunk,
-          reuseBytes,
-          encodeFrame: (message) => codec.encode(message),
-          yieldTurn: () => {
-            const next = left.pop();
-            if (next !== undefined) publish(next);
-            return new Promise((resolve) => turns.push(resolve));
-          },
-        });
-        const states = new Map<number, ReadonlyMap<string, Value>>([[0, new Map()]]);
-        const values = new Map<string, { readonly sequence: number; readonly value: Value | undefined }[]>();
-        let model = new Map<string, Value>();
-        const readers: Promise<Reader>[] = [];
+function replay(changes: readonly Pick<KV, "path" | "value">[]): Map<string, unknown> {
+  const state = new Map<string, unknown>();
+  for (const { path, value } of changes) {
+    if (value === undefined) state.delete(path);
+    else state.set(path, value);
+  }
+  return state;
+}
 
-        const turn = async (): Promise<void> => {
-          for (const next of turns.splice(0)) next();
-          await new Promise((resolve) => setImmediate(resolve));
-        };
-        let revision = 0;
-        const publish = (step: Publish): void => {
-          const updates = step.updates.map(({ key, value }) => toUpdate(`k${key}`, value, ++revision));
-          const { crumbs } = cache.publish({ updates, status: step.status, nowMs: revision });
-          model = new Map(model);
-          for (const update of updates) {
-            const before = model.get(update.path);
-            if (before === update.value) continue;
-            if (update.value === undefined) model.delete(update.path);
-            else model.set(update.path, update.value);
-            const list = values.get(update.path) ?? [];
-            list.push({ sequence: crumbs.at(-1)?.sequence ?? -1, value: update.value });
-            values.set(update.path, list);
-          }
-          states.set(cache.head.sequence, model);
-        };
-        for (const step of steps) {
-          if (step.type === "turn") await turn();
-          else if (step.type === "join") readers.push(read(cache, codec));
-          else publish(step);
-        }
-        while (turns.length > 0) await turn();
+function decodeKVs(frames: readonly Buffer[]): KV[] {
+  return frames.map((frame) => decodeServerMessage(frame)).flatMap((message) => ("kvs" in message ? message.kvs : []));
+}
 
-        for (const reader of await Promise.all(readers)) {
-          follow(reader, cache, codec);
-          checkReader(reader, states, values, cache.head);
+test("the snapshot of every retained breadcrumb equals a replay of the updates up to it", () => {
+  fc.assert(
+    fc.property(settings, fc.array(publishInput), (options, inputs) => {
+      const cache = createCache(options);
+      const start = cache.head;
+      const changes: KV[] = [];
+      for (const input of inputs) {
+        const { status } = cache.head;
+        const { crumbs } = cache.publish(input);
+        assert.ok(crumbs.slice(0, -1).every((crumb) => crumb.status === status));
+        assert.equal(cache.head.status, input.status ?? status);
+        for (const { path, value, revision } of input.updates) {
+          const previous = replay(changes).get(path);
+          const updateType = value === undefined ? "deleted" : previous === undefined ? "new" : "updated";
+          if (value !== previous) changes.push({ path, value, revision, updateType });
         }
-        for (const [sequence, state] of states) {
-          const held = cache.kvsAt(sequence);
-          if (held !== undefined) assert.deepEqual(toMap(held), state, `kvsAt(${sequence})`);
-        }
-      },
-    ),
-    { numRuns: RUNS },
+      }
+
+      // Evicted breadcrumbs are checked too, because a slow client may still reference them.
+      let applied = 0;
+      for (let crumb: Breadcrumb | undefined = start.next; crumb !== undefined; crumb = crumb.next) {
+        const { sequence, snapshot, deltas, frame } = crumb;
+        assert.equal(cache.at(sequence), sequence >= cache.history.oldestSequence ? crumb : undefined);
+        const kvs = changes.slice(applied, applied + deltas.length);
+        const delta = { type: "delta", fromSequence: sequence - 1, sequence, kvs, seenAtMs: 0 };
+        assert.deepEqual(decodeServerMessage(frame), delta);
+        assert.deepEqual(replay(deltas), replay(kvs));
+        applied += deltas.length;
+        const expected = replay(changes.slice(0, applied));
+        assert.deepEqual(replay(snapshot.kvs()), expected);
+        assert.equal(snapshot.size, expected.size);
+        for (const path of PATHS) assert.equal(snapshot.get(path)?.value, expected.get(path));
+      }
+      assert.equal(applied, changes.length);
+      assert.ok(cache.history.bytes <= options.retainBytes);
+    }),
+    { numRuns },
   );
 });
 
-function toUpdate(path: string, value: number | undefined, revision: number): Update {
-  const key = { type: "GlobalConfig", name: path } as const;
-  return {
-    key,
-    path,
-    revision: String(revision),
-    value: value === undefined ? undefined : `v${value}`,
-    type: "unknown",
-  };
+/** Requests a snapshot as a client with this state would, and checks the state that results. */
+async function checkClient(cache: SnapshotCache, state: Map<string, unknown>, bucketBits: number | null) {
+  const bucketCount = 2 ** (bucketBits ?? 0);
+  const digests = new BucketDigests(bucketCount);
+  for (const [path, value] of state) digests.add(path, hashValue(path, value));
+  const { sequence } = cache.head;
+  const allowStale = state.size === 0;
+  const request = { allowStale, digests: bucketBits === null ? undefined : digests.encode() };
+  const { crumb, frames, buckets = [0] } = await cache.encodeSnapshot(request);
+  assert.ok(allowStale || crumb.sequence >= sequence, "A client with state is never rolled back");
+
+  const server = replay(crumb.snapshot.kvs());
+  const differing = PATHS.filter((path) => state.get(path) !== server.get(path));
+  if (bucketBits !== null)
+    assert.deepEqual(new Set(buckets), new Set(differing.map((path) => bucketOf(path, bucketCount))));
+  const expected = new Map([...server].filter(([path]) => buckets.includes(bucketOf(path, bucketCount))));
+  const received = decodeKVs(frames);
+  assert.deepEqual(replay(received), expected);
+  assert.equal(received.length, expected.size);
+  const end = { type: "snapshot-end", sequence: crumb.sequence, count: expected.size };
+  assert.deepEqual(decodeServerMessage(must(frames.at(-1), "the last frame")), end);
 }
 
-/** Frames of four bytes that stand for a message each, so that concatenated ones can be told apart again. */
-class NumberedMessages {
-  readonly #messages: ServerMessage[] = [];
-
-  encode(message: ServerMessage): Buffer {
-    const frame = Buffer.alloc(4);
-    frame.writeUInt32BE(this.#messages.push(message) - 1);
-    return frame;
-  }
-
-  decode(frame: Buffer): ServerMessage[] {
-    const messages: ServerMessage[] = [];
-    for (let i = 0; i < frame.length; i += 4) {
-      const message = this.#messages[frame.readUInt32BE(i)];
-      if (message !== undefined) messages.push(message);
-    }
-    return messages;
-  }
-}
-
-async function read(cache: SnapshotCache, codec: NumberedMessages): Promise<Reader> {
-  const snapshot = await cache.snapshot();
-  const crumb = snapshot.crumb;
-  return { messages: snapshot.pieces.flatMap((piece) => codec.decode(piece)), sequence: crumb.sequence };
-}
-
-function follow(reader: Reader, cache: SnapshotCache, codec: NumberedMessages): void {
-  let at = cache.at(reader.sequence);
-  assert.ok(at !== undefined);
-  for (at = at.next; at !== undefined; at = at.next) reader.messages.push(...codec.decode(at.frame));
-}
-
-function checkReader(
-  reader: Reader,
-  states: ReadonlyMap<number, ReadonlyMap<string, Value>>,
-  values: ReadonlyMap<string, readonly { readonly sequence: number; readonly value: Value | undefined }[]>,
-  head: Breadcrumb,
-): void {
-  const end = reader.messages.findIndex((message) => message.type === "snapshot-end");
-  const snapshot = reader.messages.slice(0, end).flatMap((m) => (m.type === "snapshot" ? m.kvs : []));
-  assert.equal(new Set(snapshot.map((kv) => kv.path)).size, snapshot.length, "A key comes once in a snapshot");
-  assert.deepEqual(toMap(snapshot), states.get(reader.sequence), "The snapshot is the state at its sequence");
-  let sequence = reader.sequence;
-  const seen = new Map<string, unknown[]>();
-  const state = toMap(snapshot);
-  for (const message of reader.messages.slice(end + 1)) {
-    assert.notEqual(message.type, "status", "Cached frames contain no status");
-    if (message.type === "delta") {
-      assert.equal(message.fromSequence, sequence);
-      sequence = message.sequence;
-      for (const kv of message.kvs) {
-        assert.equal(kv.updateType, kv.value === undefined ? "deleted" : state.has(kv.path) ? "updated" : "new");
-        if (kv.value === undefined) state.delete(kv.path);
-        else state.set(kv.path, kv.value as Value);
-        seen.set(kv.path, [...(seen.get(kv.path) ?? []), kv.value]);
+test("full and partial snapshots match their breadcrumb despite concurrent publishes and requests", async () => {
+  const client = fc.record({ state: updates, bucketBits: fc.option(fc.nat(10), { freq: 2 }) });
+  const steps = fc.array(fc.oneof(publishInput, client, fc.constant("turn" as const)), { maxLength: 30, size: "max" });
+  await fc.assert(
+    fc.asyncProperty(settings, steps, async (options, sequence) => {
+      const cache = createCache(options);
+      const errors: unknown[] = [];
+      const clients: Promise<unknown>[] = [];
+      for (const step of sequence) {
+        if (step === "turn") await turn();
+        else if ("updates" in step) cache.publish(step);
+        else clients.push(checkClient(cache, replay(step.state), step.bucketBits).catch((error) => errors.push(error)));
       }
-    }
-  }
-  assert.deepEqual(state, states.get(head.sequence));
-  for (const [path, history] of values) {
-    const after = history.filter((entry) => entry.sequence > reader.sequence).map((entry) => entry.value);
-    assert.deepEqual(seen.get(path) ?? [], after, `Each value of ${path} after the snapshot, in order`);
-  }
-}
-
-function toMap(kvs: readonly KV[]): Map<string, Value> {
-  return new Map(kvs.map((kv) => [kv.path, kv.value as Value]));
-}
+      await Promise.all(clients);
+      assert.ifError(errors[0]);
+    }),
+    { numRuns },
+  );
+});

@@ -1,186 +1,158 @@
 import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";
 import { test } from "node:test";
-import type { SyncStatus } from "@bulrush/model";
+import { setImmediate as turn } from "node:timers/promises";
+import { collectGarbage } from "@bulrush/base/heap";
+import type { SyncStatus, Value } from "@bulrush/model";
+import { BucketDigests, decodeServerMessage, encodeMessage, hashValue } from "@bulrush/proto";
 import { encodeText } from "../testing/text-frames.ts";
 import { runTranscript } from "../testing/transcript.ts";
 import { settingUpdate } from "../testing/updates.ts";
-import type { Breadcrumb } from "./breadcrumb.ts";
-import type { Snapshot } from "./snapshot.ts";
-import { SnapshotCache } from "./snapshot-cache.ts";
+import { createFrameEncoder, MAX_FRAME_BYTES } from "./frames.ts";
+import { type PublishResult, SnapshotCache, type SnapshotCacheOptions } from "./snapshot-cache.ts";
 
 const DIRECTORY = new URL("testdata/", import.meta.url);
 
+function createCache(options: Partial<SnapshotCacheOptions> = {}): SnapshotCache {
+  const defaults = { syncer: "felix", epoch: "e", nowMs: 0, encodeFrame: encodeMessage, yieldTurn: turn } as const;
+  return new SnapshotCache({ ...defaults, ...options });
+}
+
+function publish(cache: SnapshotCache, values: Readonly<Record<string, unknown>>): PublishResult {
+  const updates = Object.entries(values).map(([path, value]) => ({
+    ...settingUpdate(`${path}=@1`),
+    value: value as Value,
+  }));
+  return cache.publish({ updates, status: "in-sync", nowMs: 0 });
+}
+
+function manyKeys(count: number, value: unknown): Record<string, unknown> {
+  return Object.fromEntries(Array.from({ length: count }, (_, i) => [`k${i}`, structuredClone(value)]));
+}
+
 for (const name of readdirSync(DIRECTORY)) {
-  test(`SnapshotCache behaves as in ${name}`, () => runTranscript(new URL(name, DIRECTORY), cacheCommands()));
-}
-
-/** The commands of the transcripts: see the prose of each file. */
-function cacheCommands(): (command: string, args: readonly string[]) => string | Promise<string> {
-  const turns: (() => void)[] = [];
-  let encoded = 0;
-  const tooBig: string[] = [];
-  let nowMs = 1000;
-  const newCache = (settings: Readonly<Record<string, number>>): SnapshotCache =>
-    new SnapshotCache({
-      syncer: "felix",
-      epoch: "e",
-      nowMs,
-      encodeFrame: (message) => {
-        encoded++;
-        return encodeText(message, settings["tooBig"]);
-      },
-      onUnsendable: (path) => tooBig.push(path),
-      yieldTurn: () => new Promise((resolve) => turns.push(resolve)),
-      ...settings,
-    });
-  let cache = newCache({});
-  const building = new Map<string, Promise<Snapshot>>();
-  const done = new Map<string, Snapshot>();
-
-  return async (command, args) => {
-    const [first = "", second = ""] = args;
-    switch (command) {
-      case "cache":
-        cache = newCache(Object.fromEntries(args.map((arg) => [arg.split("=")[0], Number(arg.split("=")[1])])));
-        return "ok";
-      case "publish": {
-        nowMs += 10;
-        const status = args.find((arg) => arg.startsWith("status="))?.slice("status=".length);
-        const updates = args.filter((arg) => !arg.startsWith("status=")).map(settingUpdate);
-        const { crumbs, skipped } = cache.publish({ updates, status: status as SyncStatus | undefined, nowMs });
-        const notes = [
-          ...(skipped > 0 ? [`${skipped} skipped`] : []),
-          ...tooBig.splice(0).map((path) => `${path} is too big`),
-        ];
-        return [...crumbs.map(formatCrumb), ...notes].join("\n") || "nothing";
-      }
-      case "build": {
-        encoded = 0;
-        const snapshot = cache.snapshot();
-        building.set(first, snapshot);
-        void snapshot.then((built) => done.set(first, built));
-        await settle();
-        return done.has(first) ? `done, ${encoded} frames encoded` : "waits for its turn";
-      }
-      case "turn": {
-        for (const turn of turns.splice(0)) turn();
-        await settle();
-        return building.size === done.size ? "all done" : "waits for its turn";
-      }
-      case "turns":
-        while (building.size > done.size) {
-          for (const turn of turns.splice(0)) turn();
-          await settle();
+  test(`SnapshotCache behaves as in ${name}`, () => {
+    const dropped: string[] = [];
+    let cache = createCache({ encodeFrame: encodeText });
+    return runTranscript(new URL(name, DIRECTORY), async (command, args) => {
+      switch (command) {
+        case "cache": {
+          const settings = Object.fromEntries(args.map((arg) => [arg.split("=")[0] ?? "", Number(arg.split("=")[1])]));
+          cache = createCache({
+            ...settings,
+            encodeFrame: (message) => encodeText(message, settings["tooBig"]),
+            onUnsendable: (path) => dropped.push(`${path} is too big`),
+          });
+          return "ok";
         }
-        return `all done, ${encoded} frames encoded`;
-      case "read": {
-        const snapshot = done.get(first);
-        assert.ok(snapshot !== undefined, `${first} is not built`);
-        return `belongs to ${snapshot.crumb.sequence}, ${snapshot.count} keys\n${snapshot.pieces.join("").trimEnd()}`;
+        case "publish": {
+          const status = args.find((arg) => arg.startsWith("status="))?.slice("status=".length);
+          const updates = args.filter((arg) => !arg.startsWith("status=")).map(settingUpdate);
+          const { crumbs, skipped } = cache.publish({ updates, status: status as SyncStatus | undefined, nowMs: 0 });
+          const lines = crumbs.map((crumb) => ` ${crumb.sequence} ${String(crumb.frame).trimEnd()} (${crumb.status})`);
+          if (skipped > dropped.length) lines.push(`${skipped - dropped.length} skipped`);
+          return [...lines, ...dropped.splice(0)].join("\n") || "nothing";
+        }
+        case "snapshot":
+          return (await cache.encodeSnapshot()).frames.join("").trimEnd();
+        default:
+          throw new Error(`Unknown command "${command}"`);
       }
-      case "follow": {
-        const lines: string[] = [];
-        for (let at = cache.at(Number(first))?.next; at !== undefined; at = at.next) lines.push(formatCrumb(at));
-        return cache.at(Number(first)) === undefined ? "not held" : lines.join("\n") || "nothing new";
-      }
-      case "history": {
-        const { count, oldestSequence } = cache.history;
-        return `${count} breadcrumbs from ${oldestSequence}, ${cache.size} keys now`;
-      }
-      case "keys-at": {
-        const kvs = cache.kvsAt(Number(first));
-        return kvs === undefined
-          ? "not held"
-          : kvs
-              .map((kv) => `${kv.path}=${String(kv.value)}`)
-              .sort()
-              .join(" ") || "none";
-      }
-      default:
-        throw new Error(`Unknown command "${command} ${second}"`);
-    }
-  };
-}
-
-function formatCrumb(crumb: Breadcrumb): string {
-  return `${String(crumb.sequence).padStart(2)} ${crumb.frame.toString().trimEnd()} (${crumb.status})`;
-}
-
-function settle(): Promise<void> {
-  return new Promise((resolve) => setImmediate(resolve));
-}
-
-test("snapshot() comes in pieces of whole frames, of less than 64 KiB but for larger frames", async () => {
-  const frames: Buffer[] = [];
-  const cache = new SnapshotCache({
-    syncer: "felix",
-    epoch: "e",
-    nowMs: 0,
-    slotsPerChunk: 1,
-    // A delta is of no interest here; chunks have 1, 21, 41 ... KiB, the end 8 bytes.
-    encodeFrame: (message) => {
-      if (message.type === "delta") return Buffer.alloc(8);
-      const size = message.type === "snapshot" ? 1024 * (1 + 20 * frames.length) : 8;
-      const frame = Buffer.alloc(size, frames.length);
-      frames.push(frame);
-      return frame;
-    },
-    yieldTurn: async () => {},
+    });
   });
-  cache.publish({ updates: Array.from({ length: 8 }, (_, i) => settingUpdate(`k${i}=1@1`)), nowMs: 0 });
-  const { pieces, bytes } = await cache.snapshot();
-  assert.deepEqual(Buffer.concat(pieces), Buffer.concat(frames));
-  assert.equal(bytes, Buffer.concat(frames).length);
-  // 1 + 21 + 41; then each alone, and not copied.
-  assert.deepEqual(
-    pieces.map(({ length }) => length),
-    [63, 61, 81, 101, 121, 141].map((kib) => 1024 * kib).concat(8),
-  );
-  assert.equal(pieces[2], frames[4]);
+}
+
+test("drops values that clients could not decode, and keeps the previous values", async () => {
+  const dropped: string[] = [];
+  const cache = createCache({ onUnsendable: (path) => dropped.push(path) });
+  const cycle: unknown[] = [];
+  cycle.push(cycle, cycle);
+  publish(cache, { date: "previous" });
+  publish(cache, { cycle, valid: "1", date: new Date(0) });
+  // `dense` exceeds the container limit on its own, but not in a frame with `padding`.
+  publish(cache, { dense: Array.from({ length: 6000 }, () => []), padding: "x".repeat(50_000) });
+  assert.deepEqual(dropped, ["cycle", "date", "dense"]);
+  assert.equal(cache.head.snapshot.get("date")?.value, "previous");
+  publish(cache, { padding: undefined });
+  const messages = (await cache.encodeSnapshot()).frames.map((frame) => decodeServerMessage(frame));
+  assert.partialDeepStrictEqual(messages.at(-1), { type: "snapshot-end", count: 2 });
 });
 
-test("snapshot(true) is of no breadcrumb before the head, whatever is at hand, being made or read", async () => {
-  const turns: (() => void)[] = [];
-  const cache = new SnapshotCache({
-    syncer: "felix",
-    epoch: "e",
-    nowMs: 0,
-    encodeFrame: encodeText,
-    yieldTurn: () => new Promise((resolve) => turns.push(resolve)),
-    slotsPerChunk: 1,
-  });
-  const publish = (text: string): void => {
-    cache.publish({ updates: [settingUpdate(text)], nowMs: 0 });
-  };
-  const finish = async <T>(work: Promise<T>): Promise<T> => {
-    let isDone = false;
-    const end = work.finally(() => (isDone = true));
-    while (!isDone) {
-      for (const turn of turns.splice(0)) turn();
-      await new Promise((resolve) => setImmediate(resolve));
-    }
-    return end;
-  };
-  publish("a=1@1");
-  const atHand = await finish(cache.snapshot());
-  publish("b=1@2");
-  assert.equal(await finish(cache.snapshot()), atHand, "good enough for who knows nothing");
-  const newest = await finish(cache.snapshot(true));
-  assert.equal(newest.crumb, cache.head);
-  assert.equal(await finish(cache.snapshot(true)), newest, "nothing has changed");
-
-  publish("c=1@3");
-  const older = cache.snapshot(true);
-  publish("d=1@4");
-  const both = [cache.snapshot(true), cache.snapshot(true)];
-  assert.equal((await finish(older)).crumb.sequence, 3);
-  const [first, second] = await finish(Promise.all(both));
-  assert.equal(first?.crumb, cache.head);
-  assert.equal(second, first, "one is made for all who ask");
-
-  for (let i = 5; i < 15; i++) {
-    publish(`e=${i}@${i}`);
-    assert.equal((await finish(cache.snapshot(true))).crumb, cache.head, "however many are being read");
+test("splits large deltas and snapshots into bounded frames", async () => {
+  const cache = createCache({ chunkBytes: 1e9 });
+  const { crumbs } = publish(cache, manyKeys(40, "x".repeat(450_000)));
+  const inSync = crumbs.filter(({ status }) => status === "in-sync");
+  assert.ok(inSync.length === 1 && inSync[0] === cache.head);
+  for (const frames of [crumbs.map(({ frame }) => frame), (await cache.encodeSnapshot()).frames]) {
+    assert.ok(frames.every(({ length }) => length <= MAX_FRAME_BYTES));
+    const messages = frames.map((frame) => decodeServerMessage(frame));
+    assert.equal(messages.flatMap((message) => ("kvs" in message ? message.kvs : [])).length, 40);
   }
+});
+
+test("snapshots of different sequences share the frames of unchanged chunks", async () => {
+  const cache = createCache({ chunkBytes: 10_000 });
+  publish(cache, manyKeys(2000, "1"));
+  const before = await cache.encodeSnapshot();
+  publish(cache, { k7: "2" });
+  assert.equal((await cache.encodeSnapshot({ allowStale: true })).frames, before.frames);
+  const after = await cache.encodeSnapshot();
+  assert.ok(after.frames.length > 20);
+  const encodedAgain = after.frames.filter((frame) => !before.frames.includes(frame));
+  assert.deepEqual(
+    encodedAgain.map((frame) => decodeServerMessage(frame).type),
+    ["snapshot", "snapshot-end"],
+  );
+});
+
+test("requests that wait together share one encoding while the head moves", async () => {
+  let revision = 0;
+  const yieldTurn = async (): Promise<void> => void publish(cache, { k0: ++revision });
+  const cache = createCache({ chunkBytes: 1000, reuseBytes: 0, yieldTurn });
+  publish(cache, manyKeys(200, "1"));
+  await Promise.all(Array.from({ length: 50 }, () => cache.encodeSnapshot()));
+  assert.ok(revision > 20, "Encoding yields between chunks");
+  assert.partialDeepStrictEqual(cache.counters.snapshots, { generated: 1, reused: 49 });
+});
+
+test("clients share partial snapshots, and get a full one if many keys differ", async () => {
+  const cache = createCache();
+  const values = manyKeys(2000, "1");
+  const digests = new BucketDigests();
+  for (const [path, value] of Object.entries(values)) digests.add(path, hashValue(path, value));
+  const request = { digests: digests.encode() };
+  publish(cache, { ...values, k7: "2" });
+  const [first, second] = [await cache.encodeSnapshot(request), await cache.encodeSnapshot(request)];
+  assert.equal(first.buckets?.length, 1);
+  assert.equal(first.frames[0], second.frames[0]);
+  publish(cache, manyKeys(300, "2"));
+  assert.equal((await cache.encodeSnapshot(request)).buckets, undefined);
+});
+
+test("retains history from the first in-sync on, counting the uncompressed size of replaced values", () => {
+  const cache = createCache({ retainBytes: 1_050_000, encodeFrame: createFrameEncoder(() => 0) });
+  publish(cache, manyKeys(300, "1"));
+  assert.deepEqual(cache.history, { count: 1, oldestSequence: 3, bytes: 0 });
+  for (let i = 0; i < 30; i++) publish(cache, { large: `${"x".repeat(100_000)}${i}` });
+  assert.equal(cache.history.count, 11, "The head, and ten breadcrumbs with an old value each");
+});
+
+test("the heap grows by no more than the retention budget under sustained updates", async () => {
+  const retainBytes = 8_000_000;
+  const cache = createCache({ retainBytes, encodeFrame: createFrameEncoder(() => 0) });
+  const update = (round: number): void => {
+    publish(cache, manyKeys(1000, { nets: [`10.0.${round}.0/24`], labels: new Map([["round", `r-${round}`]]) }));
+  };
+  const liveBytes = async (): Promise<number> => {
+    await turn();
+    await collectGarbage();
+    return process.memoryUsage().heapUsed;
+  };
+  update(0);
+  await cache.encodeSnapshot({ digests: new BucketDigests().encode() }).then(() => {});
+  const before = await liveBytes();
+  for (let round = 1; round <= 30; round++) update(round);
+  const growth = (await liveBytes()) - before;
+  assert.ok(growth < retainBytes, `The heap grew by ${growth} bytes`);
+  assert.ok(cache.history.bytes > 0.9 * retainBytes);
 });

@@ -98,8 +98,8 @@ test("CacheFeeder takes a long list in pieces, and the source waits for it", asy
   const taken = counted.feeder.onUpdates(updates);
   assert.ok(taken instanceof Promise);
   await taken;
-  assert.equal(counted.cache.size, 25);
+  assert.equal(counted.cache.head.snapshot.size, 25);
   assert.equal(counted.turns, 3);
   assert.ok(it.onUpdates(updates.slice(0, 2)) instanceof Promise, "a full batch gives everybody a turn");
-  assert.equal(cache.size, 2);
+  assert.equal(cache.head.snapshot.size, 2);
 });

@@ -64,9 +64,9 @@ export function createPipelineMetrics(metrics: Metrics): PipelineMetrics {
       };
       return {
         onPublished({ crumbs, skipped: left }) {
-          children.updates.inc(crumbs.reduce((sum, crumb) => sum + crumb.kvCount, left));
+          children.updates.inc(crumbs.reduce((sum, crumb) => sum + crumb.deltas.length, left));
           children.skipped.inc(left);
-          for (const crumb of crumbs) children.batch.observe(crumb.kvCount);
+          for (const crumb of crumbs) children.batch.observe(crumb.deltas.length);
         },
         onInvalid: () => children.invalid.inc(),
       };
@@ -75,7 +75,7 @@ export function createPipelineMetrics(metrics: Metrics): PipelineMetrics {
       for (const cache of caches) {
         const { syncer, head, history, counters } = cache;
         sequence.with({ syncer }).set(head.sequence);
-        size.with({ syncer }).set(cache.size);
+        size.with({ syncer }).set(head.snapshot.size);
         retained.with({ syncer }).set(history.count);
         retainedBytes.with({ syncer }).set(history.bytes);
         snapshotBytes.with({ syncer }).set(counters.snapshots.bytes);

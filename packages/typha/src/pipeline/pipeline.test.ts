@@ -41,12 +41,12 @@ test("Pipeline has in its cache what it was told before it says how far it has r
     await clock.advance(1);
   }
   await clock.advance(1000);
-  assert.equal(pipeline.cache.size, 1);
+  assert.equal(pipeline.cache.head.snapshot.size, 1);
   // The window begins with what is published at once.
   await source.onUpdates([settingUpdate("/calico/v1/config/a=99@49")]);
   await source.onUpdates([settingUpdate("/calico/v1/config/b=1@50")]);
-  assert.equal(pipeline.cache.size, 1, "it waits for the end of the window");
+  assert.equal(pipeline.cache.head.snapshot.size, 1, "it waits for the end of the window");
   pipeline.stream.reached?.();
-  assert.equal(pipeline.cache.size, 2);
+  assert.equal(pipeline.cache.head.snapshot.size, 2);
   await pipeline.stop();
 });

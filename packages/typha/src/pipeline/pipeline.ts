@@ -4,10 +4,10 @@ import type { Problem } from "@bulrush/convert";
 import { createValidationFilter, type SyncerCallbacks, type SyncStatus } from "@bulrush/model";
 import type { SyncerType } from "@bulrush/proto";
 import type { Logger } from "@bulrush/service";
+import { createFrameEncoder } from "../cache/frames.ts";
 import { SnapshotCache } from "../cache/snapshot-cache.ts";
 import type { ServedStream } from "../server/sync-server.ts";
 import { CacheFeeder } from "./cache-feeder.ts";
-import { createFrameEncoders } from "./frame-encoder.ts";
 import { kindWords } from "./kind-status.ts";
 import type { CacheMetrics } from "./pipeline-metrics.ts";
 import { ReachedRevision } from "./reached-revision.ts";
@@ -71,7 +71,7 @@ export class Pipeline {
     this.cache = new SnapshotCache({
       syncer: type,
       epoch: options.epoch,
-      ...createFrameEncoders(options.clients),
+      encodeFrame: createFrameEncoder(options.clients),
       yieldTurn,
       nowMs: clock.nowMs(),
       maxBatch: options.maxBatch,
@@ -160,7 +160,7 @@ export class Pipeline {
     const because = this.words()
       .map((words) => ` (${words})`)
       .join("");
-    if (status === "in-sync") return { ready: true, detail: `in sync, ${cache.size} keys${because}` };
+    if (status === "in-sync") return { ready: true, detail: `in sync, ${cache.head.snapshot.size} keys${because}` };
     if (this.#syncer === undefined) return { ready: false, detail: "waiting for the datastore" };
     const waiting = status === "wait-for-ready" ? "waiting for the datastore to be ready" : "reading the datastore";
     return { ready: false, detail: `${waiting}${because}` };

@@ -5,16 +5,17 @@ import {
   frameMessage,
   type GoodbyeCode,
   type Hello,
-  negotiateVersion,
-  OLDEST_PROTOCOL_VERSION,
+  PROTOCOL_VERSION,
   ProtoError,
   type RejectCode,
+  type SyncerType,
 } from "@bulrush/proto";
+import type { Logger } from "@bulrush/service";
 import type { SnapshotCache } from "../cache/snapshot-cache.ts";
-import { ClientStream } from "./client-stream.ts";
+import { ClientStream, type StreamContext } from "./client-stream.ts";
 import { InboundMeter } from "./inbound-meter.ts";
+import type { LimitedLog } from "./limited-log.ts";
 import { openingFor, shouldWait } from "./opening.ts";
-import type { SessionContext } from "./session-context.ts";
 import type { Breach, Transport } from "./transport.ts";
 
 /** After a last word, how long the connection may still take to close. */
@@ -27,7 +28,38 @@ const NO_WORD: Buffer = Buffer.alloc(0);
 const CLOSE_GOING_AWAY = 1001;
 const CLOSE_POLICY = 1008;
 
-export type SessionState = "hello" | "opening" | "streaming" | "closing" | "closed";
+/** The retry hints of a reject or goodbye. */
+export interface Advice {
+  readonly retryAfterMs: number;
+  /** Other servers to try, as host:port. */
+  readonly peers: readonly string[];
+}
+
+/** The services that a session needs from its server. */
+export interface SessionContext extends StreamContext {
+  readonly logger: Logger;
+  /** Rate-limited, for messages that peers can trigger. */
+  readonly log: LimitedLog;
+  readonly caches: ReadonlyMap<SyncerType, SnapshotCache>;
+  /** Returns the reason to reject a valid hello, or undefined to admit the client. */
+  admission(): { readonly code: RejectCode; readonly reason: string } | undefined;
+  advice(code: RejectCode | GoodbyeCode): Advice;
+  /** Whether this server has yet to read the datastore up to a client's revision. */
+  isBehind(type: SyncerType, revision: number): boolean;
+  onStreaming(session: ClientSession): void;
+  onClosed(session: ClientSession): void;
+}
+
+/** Deadlines are monotonic. */
+type State =
+  | { readonly type: "hello"; readonly deadlineMs: number }
+  | { readonly type: "waiting"; readonly deadlineMs: number; readonly hello: Hello; readonly cache: SnapshotCache }
+  | { readonly type: "opening" }
+  /** `leaveByMs` is set once the client has been handed over to another server. */
+  | { readonly type: "streaming"; readonly leaveByMs?: number }
+  /** `finish` sends the final frame when the write in flight has completed. */
+  | { readonly type: "closing"; readonly deadlineMs: number; readonly finish?: () => void }
+  | { readonly type: "closed" };
 
 /** Goodbyes that are nobody's fault. */
 const EXPECTED: ReadonlySet<GoodbyeCode> = new Set(["draining", "rebalancing", "stale", "superseded"]);
@@ -46,45 +78,33 @@ const REJECT_FOR: Partial<Record<GoodbyeCode, RejectCode>> = {
  * One connection from the first byte of the websocket to its end.
  *
  * ```
- *            hello ok             welcome                goodbye
- *  [hello] ------------> [opening] ------> [streaming] ----------> [closing] ---> [closed]
- *     |                      |   snapshot made,                       ^   transport closes, or CLOSING_MS
- *     |                      |   or waited for in-sync                |
- *     +-- bad hello, limit, draining, not in sync: reject ------------+
+ *  hello --admitted--> waiting --cache is current--> opening --welcome--> streaming
+ *    |                    |                             |                     | goodbye
+ *    +--------------------+---------- reject -----------+-----------------> closing --> closed
  * ```
- * Invariant: `stream` and `hello` are set from opening on. Nothing is written after the last word.
+ * Invariant: `stream` and `hello` are set once the client is admitted. Nothing is written after the final frame.
  */
 export class ClientSession {
   readonly id: string;
   readonly transport: Transport;
   readonly connectedAtMs: number;
   readonly #context: SessionContext;
-  readonly #handshakeDeadlineMs: number;
-  #state: SessionState = "hello";
-  #closingSinceMs = 0;
-  #hello: Hello | undefined = undefined;
-  #stream: ClientStream | undefined = undefined;
   readonly #inbound: InboundMeter;
-  /** While the welcome waits for in-sync: when it has waited enough, and what ends the wait. */
-  #waitDeadlineMs = Number.POSITIVE_INFINITY;
-  #stopWaiting: () => void = () => {};
-  #tryToBegin: () => boolean = () => true;
-  /** Monotonic: until when a client that was handed over is served; undefined: it was not. */
-  #leaveByMs: number | undefined = undefined;
-  /** A last word that waits for the write in flight. */
-  #lastWord: { readonly frame: Buffer; readonly closeCode: number } | undefined = undefined;
+  #state: State;
+  #hello: Hello | undefined;
+  #stream: ClientStream | undefined;
 
   constructor(context: SessionContext, transport: Transport, id: string, handshakeDeadlineMs: number) {
     this.#context = context;
     this.transport = transport;
     this.id = id;
     this.connectedAtMs = context.clock.nowMs();
-    this.#handshakeDeadlineMs = handshakeDeadlineMs;
+    this.#state = { type: "hello", deadlineMs: handshakeDeadlineMs };
     this.#inbound = new InboundMeter(context.clock.monotonicMs());
   }
 
-  get state(): SessionState {
-    return this.#state;
+  get state(): State["type"] {
+    return this.#state.type;
   }
 
   get hello(): Hello | undefined {
@@ -95,9 +115,12 @@ export class ClientSession {
     return this.#stream;
   }
 
-  /** Hands the stream's next piece to the socket, if there is a stream that can take one. */
+  /** Continues after a publish: opens the stream if the client was waiting for the cache, or sends the new deltas. */
   pump(): void {
-    this.#stream?.pump();
+    const state = this.#state;
+    if (state.type !== "waiting") this.#stream?.pump();
+    else if (!shouldWait(state.hello, state.cache, (type, revision) => this.#context.isBehind(type, revision)))
+      void this.#open(state.hello, state.cache);
   }
 
   /** Call once. From here on the session looks after itself, with `sweep` for its times. */
@@ -112,7 +135,7 @@ export class ClientSession {
 
   /** Refuses the client instead of a welcome. */
   reject(code: RejectCode, reason: string): void {
-    if (this.#state !== "hello" && this.#state !== "opening") return;
+    if (!this.#isBeforeWelcome) return;
     this.#context.log.warn("Client rejected", { ...this.describe(), code, reason });
     this.#context.metrics.rejected(code);
     this.#end(this.#rejectFrame(code, reason), CLOSE_POLICY);
@@ -123,11 +146,11 @@ export class ClientSession {
    * first, as host:port. Default: what the server advises.
    */
   goodbye(code: GoodbyeCode, reason: string, peers?: readonly string[]): void {
-    if (this.#state === "hello" || this.#state === "opening") {
+    if (this.#isBeforeWelcome) {
       this.reject(REJECT_FOR[code] ?? "internal", reason);
       return;
     }
-    if (this.#state !== "streaming") return;
+    if (this.state !== "streaming") return;
     const expected = EXPECTED.has(code);
     if (expected) this.#context.logger.info("Goodbye to client", { ...this.describe(), code, reason });
     else this.#context.log.warn("Goodbye to client", { ...this.describe(), code, reason });
@@ -140,43 +163,46 @@ export class ClientSession {
    * not be without a server.
    */
   handOver(reason: string, peers: readonly string[]): void {
-    if (this.#state !== "streaming" || this.isLeaving) return;
+    if (this.state !== "streaming" || this.isLeaving) return;
     this.#context.logger.info("Handing a client over", { ...this.describe(), reason, peers });
     this.#context.metrics.goodbye("rebalancing");
-    this.#leaveByMs = this.#context.clock.monotonicMs() + LEAVING_MS;
-    this.#stream?.say(this.#goodbyeFrame("rebalancing", reason, peers));
+    this.#state = { type: "streaming", leaveByMs: this.#context.clock.monotonicMs() + LEAVING_MS };
+    this.#stream?.send(this.#goodbyeFrame("rebalancing", reason, peers));
   }
 
   /** It was asked to go elsewhere. */
   get isLeaving(): boolean {
-    return this.#leaveByMs !== undefined;
+    return this.#state.type === "streaming" && this.#state.leaveByMs !== undefined;
   }
 
   /** Cuts the connection without a word: for peers that do not read any more. */
   cut(reason: string): void {
-    if (this.#state === "closed") return;
+    if (this.state === "closed") return;
     this.#context.logger.info("Connection cut", { ...this.describe(), reason });
     this.transport.destroy();
   }
 
   /** Does what has fallen due. `nowMs` is monotonic. */
   sweep(nowMs: number): void {
-    switch (this.#state) {
+    const state = this.#state;
+    switch (state.type) {
       case "hello":
-        if (nowMs >= this.#handshakeDeadlineMs) this.reject("handshake-timeout", "No hello came in time");
+        if (nowMs >= state.deadlineMs) this.reject("handshake-timeout", "No hello came in time");
         return;
-      case "opening":
-        if (!this.#tryToBegin() && nowMs >= this.#waitDeadlineMs)
+      case "waiting":
+        // The datastore revision can advance without a publish.
+        this.pump();
+        if (this.state === "waiting" && nowMs >= state.deadlineMs)
           this.reject(
             "not-in-sync",
             "This server has not read the datastore as far as you know it; keep what you have",
           );
         return;
       case "closing":
-        if (nowMs - this.#closingSinceMs >= CLOSING_MS) this.transport.destroy();
+        if (nowMs >= state.deadlineMs) this.transport.destroy();
         return;
       case "streaming": {
-        if (this.#leaveByMs !== undefined && nowMs >= this.#leaveByMs) {
+        if (state.leaveByMs !== undefined && nowMs >= state.leaveByMs) {
           this.#end(NO_WORD, CLOSE_GOING_AWAY);
           return;
         }
@@ -201,7 +227,7 @@ export class ClientSession {
   }
 
   #onMessage(bytes: Uint8Array, binary: boolean): void {
-    if (this.#state === "closing" || this.#state === "closed" || this.#isTooMany()) return;
+    if (this.state === "closing" || this.state === "closed" || this.#isTooMany()) return;
     let message: ClientMessage;
     try {
       if (!binary) throw new ProtoError("PROTO_MALFORMED", "Messages are binary, this one is text");
@@ -210,7 +236,7 @@ export class ClientSession {
       this.#onUndecodable(error);
       return;
     }
-    if (this.#state === "hello") this.#onHello(message);
+    if (this.state === "hello") this.#onHello(message);
     else this.#onStreamMessage(message);
   }
 
@@ -227,75 +253,63 @@ export class ClientSession {
       return;
     }
     this.#hello = message;
-    const version = negotiateVersion(message.version);
     const cache = this.#context.caches.get(message.syncer);
-    if (version === undefined) {
-      const reason = `Version ${message.version} is too old, ${OLDEST_PROTOCOL_VERSION} is the oldest that is served`;
+    // A newer client is offered our version in the welcome, and disconnects if it does not support it.
+    if (message.version < PROTOCOL_VERSION) {
+      const reason = `Protocol version ${message.version} is not supported; upgrade the client to version ${PROTOCOL_VERSION}`;
       this.reject("unsupported-version", reason);
     } else if (cache === undefined) this.reject("unknown-syncer", `No ${message.syncer} stream is served here`);
     else {
-      const refusal = this.#context.admission(this);
+      const refusal = this.#context.admission();
       if (refusal !== undefined) this.reject(refusal.code, refusal.reason);
-      else this.#beginStream(message, version, cache);
+      else this.#admit(message, cache);
     }
   }
 
-  #beginStream(hello: Hello, version: number, cache: SnapshotCache): void {
+  #admit(hello: Hello, cache: SnapshotCache): void {
     const context = this.#context;
-    this.#state = "opening";
-    this.#stream = new ClientStream(context, cache, hello.syncer, this.transport, () => this.#onWritten());
+    const deadlineMs = context.clock.monotonicMs() + context.settings.inSyncWaitMs;
+    this.#state = { type: "waiting", deadlineMs, hello, cache };
+    this.#stream = new ClientStream(context, cache, this.transport, () => {
+      if (this.#state.type === "closing") this.#state.finish?.();
+    });
     context.onStreaming(this);
     context.logger.info("Client accepted", this.describe());
-    const begin = (): boolean => {
-      if (shouldWait(hello, cache, (type, revision) => context.isBehind(type, revision))) return false;
-      this.#endWait();
-      void this.#open(hello, version, cache);
-      return true;
-    };
-    if (begin()) return;
-    this.#waitDeadlineMs = context.clock.monotonicMs() + context.settings.inSyncWaitMs;
-    this.#tryToBegin = begin;
-    this.#stopWaiting = cache.onPublish(begin);
+    this.pump();
   }
 
-  /** Makes the answer to an accepted hello, and gives it. */
-  async #open(hello: Hello, version: number, cache: SnapshotCache): Promise<void> {
+  async #open(hello: Hello, cache: SnapshotCache): Promise<void> {
+    this.#state = { type: "opening" };
     try {
       const opening = await openingFor(hello, cache);
-      if (this.#state === "opening" && this.#stream !== undefined) {
-        this.#state = "streaming";
-        const { serverName } = this.#context.settings;
-        const staleSinceMs = this.#context.staleSinceMs(hello.syncer);
-        const stale = staleSinceMs === undefined ? {} : { staleSinceMs };
-        this.#stream.begin(opening, { version, connectionId: this.id, serverName, ...stale });
-      } else if (opening.snapshot !== undefined) cache.release(opening.snapshot);
+      if (this.state !== "opening") return;
+      this.#state = { type: "streaming" };
+      this.#stream?.begin(opening, this.id);
     } catch (error) {
-      this.#context.logger.error("Cannot make a snapshot", { error, syncer: hello.syncer });
-      this.reject("internal", "The server could not make a snapshot");
+      this.#context.logger.error("Failed to encode snapshot", { error, syncer: hello.syncer });
+      this.goodbye("internal", "The server failed to encode a snapshot");
     }
   }
 
-  #endWait(): void {
-    this.#stopWaiting();
-    this.#stopWaiting = () => {};
-    this.#tryToBegin = () => true;
-    this.#waitDeadlineMs = Number.POSITIVE_INFINITY;
+  get #isBeforeWelcome(): boolean {
+    return this.state === "hello" || this.state === "waiting" || this.state === "opening";
   }
 
   #onStreamMessage(message: ClientMessage): void {
-    if (this.#state === "opening") {
+    if (this.#isBeforeWelcome) {
       this.reject("bad-message", `A ${message.type} came before the welcome`);
-      return;
+    } else if (message.type === "pong") {
+      this.#stream?.onPong();
+    } else {
+      const problem = message.type === "hello" ? "A second hello came" : this.#stream?.onAck(message);
+      if (problem !== undefined) this.goodbye("bad-message", problem);
     }
-    const problem =
-      message.type === "hello" ? "A second hello came" : this.#stream?.onMessage(message, this.#context.clock.nowMs());
-    if (problem !== undefined) this.goodbye("bad-message", problem);
   }
 
   #onUndecodable(error: unknown): void {
     const reason = messageOf(error).slice(0, 500);
     const tooBig = hasCode(error, "PROTO_TOO_BIG");
-    if (this.#state === "streaming") this.goodbye(tooBig ? "message-too-big" : "bad-message", reason);
+    if (this.state === "streaming") this.goodbye(tooBig ? "message-too-big" : "bad-message", reason);
     else if (error instanceof ProtoError && error.data["field"] === "hello.syncer")
       this.reject("unknown-syncer", reason);
     else this.reject(tooBig ? "message-too-big" : "bad-message", reason);
@@ -303,8 +317,8 @@ export class ClientSession {
 
   #onBreach(breach: Breach, detail: string): Buffer | undefined {
     const context = this.#context;
-    const streaming = this.#state === "streaming";
-    if (this.#state === "closing" || this.#state === "closed") return undefined;
+    const streaming = this.state === "streaming";
+    if (this.state === "closing" || this.state === "closed") return undefined;
     const reason = breach === "message-too-big" ? "A message is over its bound" : `Broken websocket frames: ${detail}`;
     context.log.warn(streaming ? "Goodbye to client" : "Client rejected", { ...this.describe(), code: breach, reason });
     if (streaming) context.metrics.goodbye(breach);
@@ -317,35 +331,24 @@ export class ClientSession {
   }
 
   #onClose(): void {
-    if (this.#state === "closed") return;
+    if (this.state === "closed") return;
     const wasStreaming = this.#stream !== undefined;
-    this.#endWait();
     this.#stream?.stop();
-    this.#state = "closed";
+    this.#state = { type: "closed" };
     if (wasStreaming) this.#context.logger.info("Client gone", this.describe());
     this.#context.onClosed(this);
   }
 
   #end(frame: Buffer, closeCode: number): void {
-    const writing = this.#stream?.busy === true;
-    this.#toClosing();
-    if (writing) this.#lastWord = { frame, closeCode };
-    else this.transport.end(frame, closeCode);
+    const finish = (): void => this.transport.end(frame, closeCode);
+    this.#toClosing(finish);
+    if (this.#stream?.busy !== true) finish();
   }
 
-  #toClosing(): void {
-    this.#state = "closing";
-    this.#closingSinceMs = this.#context.clock.monotonicMs();
-    this.#endWait();
+  #toClosing(finish?: () => void): void {
+    const deadlineMs = this.#context.clock.monotonicMs() + CLOSING_MS;
+    this.#state = { type: "closing", deadlineMs, ...(finish && { finish }) };
     this.#stream?.stop();
-  }
-
-  /** The write in flight is through. */
-  #onWritten(): void {
-    const lastWord = this.#lastWord;
-    if (lastWord === undefined || this.#state !== "closing") return;
-    this.#lastWord = undefined;
-    this.transport.end(lastWord.frame, lastWord.closeCode);
   }
 
   #rejectFrame(code: RejectCode, reason: string): Buffer {

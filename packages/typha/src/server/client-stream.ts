@@ -1,349 +1,284 @@
-import type { SyncStatus } from "@bulrush/model";
+import type { Clock } from "@bulrush/base";
 import {
   type Ack,
   frameMessage,
   type GoodbyeCode,
-  type Pong,
+  PROTOCOL_VERSION,
   type ProtectionReport,
   type SyncerType,
   type Welcome,
 } from "@bulrush/proto";
-import type { Breadcrumb } from "../cache/breadcrumb.ts";
-import { PIECE_BYTES, type Snapshot } from "../cache/snapshot.ts";
 import type { SnapshotCache } from "../cache/snapshot-cache.ts";
 import { LagWatch } from "./lag-watch.ts";
 import type { Opening } from "./opening.ts";
-import type { StreamMetrics } from "./server-metrics.ts";
-import type { SessionContext } from "./session-context.ts";
+import type { PropagationWindow } from "./propagation.ts";
+import type { ServerMetrics, StreamMetrics } from "./server-metrics.ts";
+import type { SyncServerSettings } from "./settings.ts";
+import { StreamCursor } from "./stream-cursor.ts";
 import type { Transport } from "./transport.ts";
 
-/** One write in so many is timed: observing each costs more than the write's own bookkeeping. */
-const TIMED_WRITES = 64;
-/** One sweep in so many counts for the metric of lags, for the same reason. */
-const LAG_SWEEPS = 8;
-/** The first version that tells the time between pings. Clients of older ones go after 30 s of silence. */
-const PING_INTERVAL_VERSION = 3;
-const OLD_PING_INTERVAL_MS = 10_000;
+/** The services that a stream needs from its server. */
+export interface StreamContext {
+  readonly clock: Clock;
+  readonly metrics: ServerMetrics;
+  readonly settings: SyncServerSettings;
+  /** Returns a number in [0, 1). */
+  readonly random: () => number;
+  /** Runs the callback on a later turn of the event loop. */
+  readonly defer: (callback: () => void) => void;
+  /** Returns the current ping frame, which clients of one type share. */
+  pingFrame(type: SyncerType): Buffer;
+  /** Returns the Unix time of the datastore's last response if the stream is stale. */
+  staleSinceMs(type: SyncerType): number | undefined;
+  propagation(type: SyncerType): PropagationWindow;
+}
 
-/** Why a stream has to end. `cut`: the peer does not read, so a goodbye would not reach it. */
+/** The reason to end a stream. With `cut`, the peer is not reading, so a goodbye would not reach it. */
 export type StreamVerdict =
   | { readonly cut: false; readonly code: GoodbyeCode; readonly reason: string }
   | { readonly cut: true; readonly reason: string };
 
-/** Where a stream stands, for lists. */
-export interface StreamPlace {
-  /** The last sequence that was handed to the socket. */
+/** The progress of a stream, for the admin API. */
+export interface StreamProgress {
+  /** The last sequence written to the socket. 0 until the snapshot is complete. */
   readonly sentSequence: number;
-  /** The last sequence that the client reported as applied. */
+  /** The last sequence that the client acknowledged. */
   readonly appliedSequence: number | undefined;
   readonly protection: ProtectionReport | undefined;
+  /** The age of the oldest breadcrumb that the socket has not accepted yet. */
   readonly lagMs: number;
   readonly bytesSent: number;
-  /** undefined before the welcome. */
+  /** Undefined before the welcome and after `stop()`. */
   readonly begunWith: Welcome["resume"] | undefined;
   readonly inSnapshot: boolean;
 }
 
+type State = { readonly type: "opening" | "stopped" } | SendingSnapshot | SendingDeltas;
+
+interface SendingSnapshot {
+  readonly type: "snapshot";
+  readonly resume: Welcome["resume"];
+  readonly cursor: StreamCursor;
+}
+
+interface SendingDeltas {
+  readonly type: "deltas";
+  readonly resume: Welcome["resume"];
+  readonly cursor: StreamCursor;
+  readonly sinceMs: number;
+  /** A ping stays `due` while the socket is busy; the pong timeout starts only when it is `sent`. */
+  ping: { readonly type: "scheduled" | "due" | "sent"; readonly atMs: number };
+}
+
+interface Write {
+  readonly startedAtMs: number;
+  /** Unix time of the oldest breadcrumb in the write, if it has any. */
+  readonly oldestTimestampMs: number | undefined;
+}
+
+// Observing a summary costs about half as much as a write, so these metrics are sampled.
+const WRITES_PER_SAMPLE = 64;
+const SWEEPS_PER_SAMPLE = 8;
+
 /**
- * What one client is sent: welcome, snapshot, then the chain from the snapshot's breadcrumb on.
+ * Sends one client its frames, and detects when it is too slow or unresponsive. Times are monotonic unless noted.
  *
  * ```
- *   begin --> [welcome][snapshot chunks ... snapshot-end] --> crumb -> crumb -> (head: wait for onPublish)
- *                          64 KB pieces, one in flight          next piece after the write and a turn of the loop
+ *  opening --begin()--> snapshot --written--> deltas          any state --stop()--> stopped
  * ```
- * The queue of a client is its place in the shared chain: there is at most one piece per socket outside of it, so a
- * slow client costs a slow client's memory and nobody's time.
- *
- * Statuses are generated per client and never cached: a replayed in-sync would make the client enforce outdated policy.
- * The first status is sent when the client reaches the breadcrumb that was the head at `begin`.
- *
- * Why not on 'drain': a pump that goes on in the write's callback runs before every timer, and stops them all for as
- * long as readers are fast.
- *
- * Invariant: `#busy` while a write is in flight; `#crumb` is the last one handed over (or of the snapshot that is);
- * `#frames` are what must go before the chain.
+ * Invariant: at most one write is in flight. The rest of the client's queue is the shared breadcrumb chain.
  */
 export class ClientStream {
-  readonly syncer: SyncerType;
-  readonly #context: SessionContext;
+  readonly #context: StreamContext;
   readonly #cache: SnapshotCache;
   readonly #transport: Transport;
   readonly #metrics: StreamMetrics;
-  readonly #onWritten: () => void;
   readonly #lagWatch: LagWatch;
-  readonly #written: () => void = () => this.#afterWrite();
-  readonly #again: () => void = () => this.pump();
-  #frames: readonly Buffer[] = [];
-  #frameIndex = 0;
-  /** What `#frames` are of, until the last of them is handed over. */
-  #snapshot: Snapshot | undefined = undefined;
-  #crumb: Breadcrumb | undefined = undefined;
-  /** The head's sequence at `begin`. No status is sent before the client has reached it. */
-  #caughtUpSequence = 0;
-  #sentStatus: SyncStatus | undefined = undefined;
-  #busy = false;
-  #stopped = false;
-  #begunWith: Welcome["resume"] | undefined = undefined;
-  /** When the oldest breadcrumb of the write in flight was made; undefined: none in it. */
-  #inFlightSinceMs: number | undefined = undefined;
-  #writeStartMs = 0;
-  #writes = 0;
-  #sweeps = 0;
-  #bytesSent = 0;
-  /** How much of it the metric has. */
-  #bytesCounted = 0;
-  readonly #beganMs: number;
-  #snapshotDoneMs: number | undefined = undefined;
-  #pingIntervalMs: number;
-  #nextPingMs = 0;
-  #pingDue = false;
-  /** Frames for this client alone. */
-  readonly #words: Buffer[] = [];
-  /** Unanswered since, monotonic. */
-  #pingSentMs: number | undefined = undefined;
-  #appliedSequence: number | undefined = undefined;
-  #protection: ProtectionReport | undefined = undefined;
+  readonly #onWritten: () => void;
+  readonly #createdAtMs: number;
+  readonly #controlFrames: Buffer[] = [];
+  readonly #counts = { writes: 0, sweeps: 0, bytes: 0, reportedBytes: 0 };
+  #state: State = { type: "opening" };
+  #write: Write | undefined;
+  #lastAck: Ack | undefined;
 
-  constructor(
-    context: SessionContext,
-    cache: SnapshotCache,
-    syncer: SyncerType,
-    transport: Transport,
-    onWritten: () => void,
-  ) {
+  /** `onWritten` is called when a write completes, even after `stop()`. */
+  constructor(context: StreamContext, cache: SnapshotCache, transport: Transport, onWritten: () => void) {
     this.#context = context;
     this.#cache = cache;
-    this.syncer = syncer;
     this.#transport = transport;
-    this.#metrics = context.metrics.stream(syncer);
-    this.#onWritten = onWritten;
-    this.#beganMs = context.clock.monotonicMs();
-    this.#pingIntervalMs = context.settings.pingIntervalMs;
+    this.#metrics = context.metrics.stream(cache.syncer);
     this.#lagWatch = new LagWatch(context.settings.maxFallBehindMs, context.settings.newClientGraceMs);
+    this.#onWritten = onWritten;
+    this.#createdAtMs = context.clock.monotonicMs();
   }
 
-  /** True while a write is in flight. */
+  /** Whether a write is in flight. */
   get busy(): boolean {
-    return this.#busy;
+    return this.#write !== undefined;
   }
 
-  /** Says the welcome, and then what the opening says. Once. The opening's snapshot is the stream's from here on. */
-  begin(
-    opening: Opening,
-    welcome: Omit<Welcome, "type" | "epoch" | "syncer" | "resume" | "sequence" | "pingIntervalMs">,
-  ): void {
-    const { resume, crumb, buckets, snapshot } = opening;
-    const tellsInterval = welcome.version >= PING_INTERVAL_VERSION;
-    if (!tellsInterval) this.#pingIntervalMs = Math.min(this.#pingIntervalMs, OLD_PING_INTERVAL_MS);
-    const pings = tellsInterval ? { pingIntervalMs: this.#pingIntervalMs } : {};
-    this.#begunWith = resume;
+  /** Sends the welcome and starts the stream. Call once. */
+  begin({ resume, crumb, frames, buckets }: Opening, connectionId: string): void {
+    const { epoch, syncer, head } = this.#cache;
+    const { serverName, pingIntervalMs } = this.#context.settings;
+    const staleSinceMs = this.#context.staleSinceMs(syncer);
+    const welcome = frameMessage({
+      type: "welcome",
+      version: PROTOCOL_VERSION,
+      epoch,
+      syncer,
+      resume,
+      sequence: crumb.sequence,
+      connectionId,
+      serverName,
+      pingIntervalMs,
+      ...(buckets !== undefined && { buckets }),
+      ...(staleSinceMs !== undefined && { staleSinceMs }),
+    });
+    this.#state = { type: "snapshot", resume, cursor: new StreamCursor([welcome, ...frames], crumb, head.sequence) };
     this.#metrics.begun(resume);
-    const { epoch } = this.#cache;
-    const { sequence } = crumb;
-    const first = { type: "welcome", epoch, syncer: this.syncer, resume, sequence, ...welcome, ...pings } as const;
-    this.#caughtUpSequence = this.#cache.head.sequence;
-    this.#frames = [
-      frameMessage(buckets === undefined ? first : { ...first, buckets }),
-      ...(snapshot?.pieces ?? []),
-      ...this.#statusFrames(crumb),
-    ];
-    this.#snapshot = snapshot;
-    this.#crumb = crumb;
     this.pump();
   }
 
-  /** Says a frame as soon as the socket is free, between those of the stream. Not before `begin`. */
-  say(frame: Buffer): void {
-    this.#words.push(frame);
+  /** Adds a frame for this client to the next write. */
+  send(frame: Buffer): void {
+    this.#controlFrames.push(frame);
     this.pump();
   }
 
-  /** Hands the next piece to the socket, if it is free and there is one. Cheap when there is nothing to do. */
+  /** Starts the next write if the socket is free and there is something to send. */
   pump(): void {
-    if (this.#busy || this.#stopped) return;
-    if (this.#frames.length > 0 || this.#pingDue || this.#words.length > 0) {
-      this.#pumpAll();
-      return;
+    const state = this.#state;
+    if (this.busy || !("cursor" in state) || !this.#hasPendingFrames(state)) return;
+    const startedAtMs = this.#context.clock.monotonicMs();
+    const before = state.cursor.crumb;
+    const frames = state.cursor.read();
+    if (state.type === "deltas" && state.ping.type === "due") {
+      state.ping = { type: "sent", atMs: startedAtMs };
+      frames.push(this.#context.pingFrame(this.#cache.syncer));
     }
-    // Nearly always: one step of the chain and nothing else.
-    const next = this.#crumb?.next;
-    if (next === undefined) return;
-    if (next.next !== undefined || next.status !== this.#sentStatus) {
-      this.#pumpAll();
-      return;
-    }
-    this.#inFlightSinceMs = next.timestampMs;
-    this.#crumb = next;
-    this.#write(next.frames, next.frame.length);
+    if (this.#controlFrames.length > 0) frames.push(...this.#controlFrames.splice(0));
+    for (const frame of frames) this.#counts.bytes += frame.length;
+    const oldestTimestampMs = state.cursor.crumb === before ? undefined : before.next?.timestampMs;
+    this.#write = { startedAtMs, oldestTimestampMs };
+    this.#transport.write(frames, this.#afterWrite);
   }
 
-  #pumpAll(): void {
-    const piece: Buffer[] = [];
-    let bytes = 0;
-    const hasRoom = (frame: Buffer): boolean => bytes === 0 || bytes + frame.length <= PIECE_BYTES;
-    while (this.#frameIndex < this.#frames.length) {
-      const frame = this.#frames[this.#frameIndex] as Buffer;
-      if (!hasRoom(frame)) break;
-      this.#frameIndex++;
-      piece.push(frame);
-      bytes += frame.length;
-    }
-    if (this.#frameIndex >= this.#frames.length) {
-      this.#releaseFrames();
-      for (let next = this.#crumb?.next; next !== undefined && hasRoom(next.frame); next = next.next) {
-        this.#inFlightSinceMs ??= next.timestampMs;
-        this.#crumb = next;
-        piece.push(next.frame);
-        bytes += next.frame.length;
-        for (const frame of this.#statusFrames(next)) {
-          piece.push(frame);
-          bytes += frame.length;
-        }
-      }
-    }
-    if (this.#pingDue) {
-      this.#pingDue = false;
-      this.#pingSentMs = this.#context.clock.monotonicMs();
-      const frame = this.#context.pingFrame(this.syncer);
-      piece.push(frame);
-      bytes += frame.length;
-    }
-    for (const word of this.#words.splice(0)) {
-      piece.push(word);
-      bytes += word.length;
-    }
-    if (piece.length > 0) this.#write(piece, bytes);
+  onPong(): void {
+    const state = this.#state;
+    if (state.type !== "deltas" || state.ping.type !== "sent") return;
+    this.#metrics.pingSeconds.observe((this.#context.clock.monotonicMs() - state.ping.atMs) / 1000);
+    state.ping = this.#pingAfter(state.ping.atMs);
   }
 
-  /** Returns the status frame to send after a breadcrumb, if one is due, and records it as sent. */
-  #statusFrames({ sequence, status }: Breadcrumb): readonly Buffer[] {
-    if (sequence < this.#caughtUpSequence || status === this.#sentStatus) return [];
-    this.#sentStatus = status;
-    return [frameMessage({ type: "status", sequence, status })];
-  }
-
-  #write(frames: readonly Buffer[], bytes: number): void {
-    this.#busy = true;
-    this.#bytesSent += bytes;
-    this.#writeStartMs = this.#context.clock.monotonicMs();
-    this.#transport.write(frames, this.#written);
-  }
-
-  /** A pong or ack. Gives what is wrong with it, if anything. */
-  onMessage(message: Pong | Ack, nowMs: number): string | undefined {
-    if (message.type === "pong") {
-      if (this.#pingSentMs === undefined) return undefined;
-      this.#metrics.pingSeconds.observe((this.#context.clock.monotonicMs() - this.#pingSentMs) / 1000);
-      this.#pingSentMs = undefined;
-      return undefined;
-    }
-    const { sequence } = message;
-    // Of this stream or of one before it: a client that comes back may be ahead of the snapshot that it is sent.
+  /** Records an acknowledgment. Returns an error message if it is invalid. */
+  onAck(ack: Ack): string | undefined {
+    // Compared with the head, not the cursor: a reconnecting client may acknowledge its previous connection.
     const newest = this.#cache.head.sequence;
-    if (sequence > newest) return `Sequence ${sequence} is acknowledged, but ${newest} is the newest`;
-    this.#protection = message.protection;
-    if (sequence <= (this.#appliedSequence ?? -1)) return undefined;
-    const first = this.#appliedSequence === undefined;
-    this.#appliedSequence = sequence;
-    const crumb = first ? undefined : this.#cache.at(sequence);
-    if (crumb !== undefined && crumb.kvCount > 0) {
-      const ms = Math.max(0, nowMs - crumb.seenAtMs);
-      this.#metrics.propagationSeconds.observe(ms / 1000);
-      this.#context.propagation(this.syncer).add(ms);
+    if (ack.sequence > newest) return `Sequence ${ack.sequence} is acknowledged, but ${newest} is the newest`;
+    // The first ack measures the initial sync, so it does not count as propagation.
+    const previous = this.#lastAck?.sequence ?? ack.sequence;
+    this.#lastAck = { ...ack, sequence: Math.max(previous, ack.sequence) };
+    const crumb = ack.sequence > previous ? this.#cache.at(ack.sequence) : undefined;
+    if (crumb !== undefined && crumb.deltas.length > 0) {
+      const latencyMs = Math.max(0, this.#context.clock.nowMs() - crumb.seenAtMs);
+      this.#metrics.propagationSeconds.observe(latencyMs / 1000);
+      this.#context.propagation(this.#cache.syncer).add(latencyMs);
     }
     return undefined;
   }
 
-  /** Looks at all that takes too long, and pings. `nowMs` is monotonic. */
+  /** Checks the timeouts and limits, and sends a ping if one is due. Returns a verdict if the stream must end. */
   sweep(nowMs: number): StreamVerdict | undefined {
-    const { settings } = this.#context;
-    this.#countBytes();
-    if (this.#busy && nowMs - this.#writeStartMs > settings.writeTimeoutMs)
-      return { cut: true, reason: `A write was stuck for ${settings.writeTimeoutMs} ms` };
-    if (this.#pingSentMs !== undefined && nowMs - this.#pingSentMs > settings.pongTimeoutMs)
-      return { cut: false, code: "pong-timeout", reason: `No pong came within ${settings.pongTimeoutMs} ms` };
-    const backlogBytes = this.#backlogBytes();
-    if (backlogBytes > settings.maxBacklogBytes)
-      return { cut: false, code: "fell-behind", reason: `${backlogBytes} bytes of changes wait for this client` };
-    if (this.#snapshotDoneMs === undefined) return undefined;
-    const lagMs = this.lagMs();
-    if (++this.#sweeps % LAG_SWEEPS === 0) this.#metrics.lagSeconds.observe(lagMs / 1000);
-    const judgement = this.#lagWatch.judge(lagMs, nowMs, this.#snapshotDoneMs);
-    if (judgement === "grace-used") this.#metrics.graceUsed.inc();
-    if (judgement === "too-far")
-      return { cut: false, code: "fell-behind", reason: `${Math.round(lagMs)} ms behind and not catching up` };
-    if (nowMs >= this.#nextPingMs && this.#pingSentMs === undefined) {
-      this.#schedulePing(nowMs);
-      this.#pingDue = true;
+    const state = this.#state;
+    if (!("cursor" in state)) return undefined;
+    const { writeTimeoutMs, maxBacklogBytes } = this.#context.settings;
+    this.#reportBytes();
+    if (this.#write !== undefined && nowMs - this.#write.startedAtMs > writeTimeoutMs)
+      return { cut: true, reason: `A write was stuck for ${writeTimeoutMs} ms` };
+    const backlogBytes = this.#cache.head.offsetBytes - state.cursor.crumb.offsetBytes;
+    if (backlogBytes > maxBacklogBytes)
+      return { cut: false, code: "fell-behind", reason: `Unsent changes exceed the limit of ${maxBacklogBytes} bytes` };
+    return state.type === "deltas" ? (this.#checkLag(state, nowMs) ?? this.#checkPing(state, nowMs)) : undefined;
+  }
+
+  place(): StreamProgress {
+    const state = this.#state;
+    return {
+      sentSequence: state.type === "deltas" ? state.cursor.crumb.sequence : 0,
+      appliedSequence: this.#lastAck?.sequence,
+      protection: this.#lastAck?.protection,
+      lagMs: "cursor" in state ? this.#lagMs(state.cursor) : 0,
+      bytesSent: this.#counts.bytes,
+      begunWith: "resume" in state ? state.resume : undefined,
+      inSnapshot: state.type === "opening" || state.type === "snapshot",
+    };
+  }
+
+  /** Stops writing, and releases the snapshot frames and the breadcrumbs. */
+  stop(): void {
+    this.#state = { type: "stopped" };
+    this.#reportBytes();
+  }
+
+  readonly #afterWrite = (): void => {
+    const { clock, defer } = this.#context;
+    if (++this.#counts.writes % WRITES_PER_SAMPLE === 0 && this.#write !== undefined)
+      this.#metrics.writeSeconds.observe((clock.monotonicMs() - this.#write.startedAtMs) / 1000);
+    this.#write = undefined;
+    this.#onWritten();
+    const state = this.#state;
+    if (state.type === "snapshot" && !state.cursor.inSnapshot) this.#startDeltas(state);
+    // Writing again from the callback would starve timers for as long as the client keeps up.
+    if ("cursor" in state && this.#hasPendingFrames(state)) defer(() => this.pump());
+  };
+
+  #startDeltas({ resume, cursor }: SendingSnapshot): void {
+    const nowMs = this.#context.clock.monotonicMs();
+    if (resume === "snapshot") this.#metrics.snapshotSendSeconds.observe((nowMs - this.#createdAtMs) / 1000);
+    this.#state = { type: "deltas", resume, cursor, sinceMs: nowMs, ping: this.#pingAfter(nowMs) };
+  }
+
+  #hasPendingFrames(state: SendingSnapshot | SendingDeltas): boolean {
+    const isPingDue = state.type === "deltas" && state.ping.type === "due";
+    return !state.cursor.atHead || isPingDue || this.#controlFrames.length > 0;
+  }
+
+  #checkLag({ cursor, sinceMs }: SendingDeltas, nowMs: number): StreamVerdict | undefined {
+    const lagMs = this.#lagMs(cursor);
+    if (++this.#counts.sweeps % SWEEPS_PER_SAMPLE === 0) this.#metrics.lagSeconds.observe(lagMs / 1000);
+    const result = this.#lagWatch.judge(lagMs, nowMs, sinceMs);
+    if (result === "grace-used") this.#metrics.graceUsed.inc();
+    if (result !== "too-far") return undefined;
+    return { cut: false, code: "fell-behind", reason: `${Math.round(lagMs)} ms behind and not catching up` };
+  }
+
+  #lagMs(cursor: StreamCursor): number {
+    const oldestMs = this.#write?.oldestTimestampMs ?? cursor.crumb.next?.timestampMs;
+    return oldestMs === undefined ? 0 : Math.max(0, this.#context.clock.nowMs() - oldestMs);
+  }
+
+  #checkPing(state: SendingDeltas, nowMs: number): StreamVerdict | undefined {
+    const { pongTimeoutMs } = this.#context.settings;
+    const { type, atMs } = state.ping;
+    if (type === "sent" && nowMs - atMs > pongTimeoutMs)
+      return { cut: false, code: "pong-timeout", reason: `No pong came within ${pongTimeoutMs} ms` };
+    if (type === "scheduled" && nowMs >= atMs) {
+      state.ping = { type: "due", atMs };
       this.pump();
     }
     return undefined;
   }
 
-  /** Age of the oldest breadcrumb that the client's kernel does not have; 0 when it has all. */
-  lagMs(): number {
-    const sinceMs = this.#inFlightSinceMs ?? this.#crumb?.next?.timestampMs;
-    return sinceMs === undefined ? 0 : Math.max(0, this.#context.clock.nowMs() - sinceMs);
+  #pingAfter(startMs: number): SendingDeltas["ping"] {
+    const { settings, random } = this.#context;
+    return { type: "scheduled", atMs: startMs + settings.pingIntervalMs * (1 + 0.1 * random()) };
   }
 
-  place(): StreamPlace {
-    return {
-      sentSequence: this.#snapshotDoneMs === undefined ? 0 : (this.#crumb?.sequence ?? 0),
-      appliedSequence: this.#appliedSequence,
-      protection: this.#protection,
-      lagMs: this.lagMs(),
-      bytesSent: this.#bytesSent,
-      begunWith: this.#begunWith,
-      inSnapshot: this.#snapshotDoneMs === undefined,
-    };
-  }
-
-  /** Nothing is handed over any more, and what the stream held on to is let go. */
-  stop(): void {
-    this.#stopped = true;
-    this.#countBytes();
-    this.#releaseFrames();
-    this.#crumb = undefined;
-  }
-
-  #releaseFrames(): void {
-    this.#frames = [];
-    this.#frameIndex = 0;
-    if (this.#snapshot !== undefined) this.#cache.release(this.#snapshot);
-    this.#snapshot = undefined;
-  }
-
-  /** What this client keeps in memory of the chain, about; others may keep the same. */
-  #backlogBytes(): number {
-    return this.#crumb === undefined ? 0 : this.#cache.head.endByte - this.#crumb.endByte;
-  }
-
-  /** Not at each write: a counter of the registry costs as much as all the rest of our part of a write. */
-  #countBytes(): void {
-    this.#context.metrics.bytesSent.inc(this.#bytesSent - this.#bytesCounted);
-    this.#bytesCounted = this.#bytesSent;
-  }
-
-  #afterWrite(): void {
-    this.#busy = false;
-    this.#inFlightSinceMs = undefined;
-    if (++this.#writes % TIMED_WRITES === 0)
-      this.#metrics.writeSeconds.observe((this.#context.clock.monotonicMs() - this.#writeStartMs) / 1000);
-    this.#onWritten();
-    if (this.#stopped) return;
-    if (this.#snapshotDoneMs === undefined && this.#frames.length === 0) this.#afterSnapshot();
-    if (this.#frames.length > 0 || this.#crumb?.next !== undefined || this.#pingDue || this.#words.length > 0)
-      this.#context.defer(this.#again);
-  }
-
-  #afterSnapshot(): void {
-    const nowMs = this.#context.clock.monotonicMs();
-    this.#snapshotDoneMs = nowMs;
-    if (this.#begunWith === "snapshot") this.#metrics.snapshotSendSeconds.observe((nowMs - this.#beganMs) / 1000);
-    this.#schedulePing(nowMs);
-  }
-
-  #schedulePing(nowMs: number): void {
-    this.#nextPingMs = nowMs + this.#pingIntervalMs * (1 + 0.1 * this.#context.random());
+  /** Updates the metric in batches, because incrementing it would double the bookkeeping cost of a write. */
+  #reportBytes(): void {
+    this.#context.metrics.bytesSent.inc(this.#counts.bytes - this.#counts.reportedBytes);
+    this.#counts.reportedBytes = this.#counts.bytes;
   }
 }

@@ -16,8 +16,7 @@ test("openingFor() sends a client that was told more elsewhere no snapshot from 
     yieldTurn: () => new Promise((resolve) => setImmediate(resolve)),
   });
   const sentTo = async (held: Partial<Hello>): Promise<readonly [resume: string, sequence: number]> => {
-    const { resume, crumb, snapshot } = await openingFor({ ...testHello("a"), ...held } as Hello, cache);
-    assert.equal(snapshot?.crumb, crumb);
+    const { resume, crumb } = await openingFor({ ...testHello("a"), ...held } as Hello, cache);
     return [resume, crumb.sequence];
   };
   cache.publish({ updates: [settingUpdate("x=1@1")], nowMs: 0 });

@@ -8,7 +8,7 @@ export interface SyncServerSettings {
   readonly handshakeTimeoutMs: number;
   /** A write that the peer's kernel does not take for this long ends the stream. Default 120,000. */
   readonly writeTimeoutMs: number;
-  /** Time between pings, plus up to 10 %; clients that cannot be told are pinged each 10,000 at least. Default 10,000. */
+  /** Time between pings, plus up to 10 %. Default 10,000. */
   readonly pingIntervalMs: number;
   /** A ping without an answer for this long ends the stream. Default 60,000. */
   readonly pongTimeoutMs: number;
@@ -16,7 +16,7 @@ export interface SyncServerSettings {
   readonly maxFallBehindMs: number;
   /** After its snapshot a client may be further behind for this long. Default 300,000. */
   readonly newClientGraceMs: number;
-  /** Changes that wait for one client, in bytes; more, and it is told to start anew. Default 64 MiB. */
+  /** A client is disconnected if its unsent breadcrumbs retain more memory than this. Default 64 MiB. */
   readonly maxBacklogBytes: number;
   /** A client that holds something waits so long for a server that is not in sync yet. Default 10,000. */
   readonly inSyncWaitMs: number;

@@ -44,9 +44,8 @@ class World {
       nowMs: this.clock.nowMs(),
       encodeFrame: frameMessage,
       yieldTurn: settle,
-      slotsPerChunk: 2,
       reuseBytes: 0,
-      retainBytes: 2000,
+      retainBytes: 6000,
     });
     this.server = this.#serve({});
   }

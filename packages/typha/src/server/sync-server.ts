@@ -4,13 +4,12 @@ import type { Logger } from "@bulrush/service";
 import type { SnapshotCache } from "../cache/snapshot-cache.ts";
 import type { Reached } from "../pipeline/reached-revision.ts";
 import { ClientRegistry } from "./client-registry.ts";
-import { ClientSession } from "./client-session.ts";
+import { type Advice, ClientSession, type SessionContext } from "./client-session.ts";
 import { Drain } from "./drain.ts";
 import { FanOut } from "./fan-out.ts";
 import { LimitedLog } from "./limited-log.ts";
 import { PropagationWindow } from "./propagation.ts";
 import type { ServerMetrics } from "./server-metrics.ts";
-import type { Advice, SessionContext } from "./session-context.ts";
 import { type SyncServerSettings, sweepIntervalMs } from "./settings.ts";
 import type { Transport } from "./transport.ts";
 
@@ -221,7 +220,7 @@ export class SyncServer {
     );
     this.#unsubscribes.push(
       stream.cache.onPublish((head) => {
-        if (head.kvCount > 0) streamMetrics.kvsPerMessage.observe(head.kvCount);
+        if (head.deltas.length > 0) streamMetrics.kvsPerMessage.observe(head.deltas.length);
         fanOut.onPublish();
       }),
     );

@@ -1,4 +1,5 @@
 import { decodeServerMessage, encodeMessage, type ClientMessage, type ServerMessage } from "@bulrush/proto";
+import { DEFAULT_SERVER_SETTINGS } from "../server/settings.ts";
 import type { Breach, Transport, TransportHandlers } from "../server/transport.ts";
 
 /**
@@ -122,7 +123,9 @@ function formatReceived(message: ServerMessage): string {
       return `welcome ${message.resume} from ${message.sequence}, epoch ${message.epoch}, ${message.syncer}${
         message.buckets === undefined ? "" : `, buckets ${message.buckets.join() || "none"}`
       }${message.staleSinceMs === undefined ? "" : `, stale since ${message.staleSinceMs}`}${
-        message.pingIntervalMs === undefined ? "" : `, a ping each ${message.pingIntervalMs} ms`
+        message.pingIntervalMs === DEFAULT_SERVER_SETTINGS.pingIntervalMs
+          ? ""
+          : `, a ping each ${message.pingIntervalMs} ms`
       }`;
     case "snapshot":
       return `snapshot ${message.kvs.map((kv) => `${kv.path}=${String(kv.value)}`).join(" ")}`;

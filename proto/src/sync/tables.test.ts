@@ -2,11 +2,23 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { PROTO_ERROR_CODES } from "./errors.ts";
-import { describeSchema, schemaHash } from "./schema.ts";
+import type { FieldType } from "./field.ts";
 import { MESSAGE_TABLES } from "./tables.ts";
-import { negotiateVersion, OLDEST_PROTOCOL_VERSION, PROTOCOL_VERSION, PROTOCOL_VERSIONS } from "./versions.ts";
 
 const README = readFileSync(new URL("../../README.md", import.meta.url), "utf8");
+
+/** Describes the message tables with one line per message and field. */
+function describeSchema(): string {
+  return Object.values(MESSAGE_TABLES)
+    .sort((a, b) => a.id - b.id)
+    .flatMap((table) => [
+      `${table.id} ${table.type} from ${table.from}`,
+      ...Object.entries(table.fields as Readonly<Record<string, FieldType<unknown>>>).map(
+        ([name, type], index) => `  ${index + 1} ${name}: ${type.spec}`,
+      ),
+    ])
+    .join("\n");
+}
 
 /** The tables of the README's section on messages, in the words of `describeSchema`. */
 function readmeSchema(): string {
@@ -28,25 +40,6 @@ function readmeTable(section: string): [string, string][] {
     .filter(([first]) => !/^(-+|Code|Version)$/.test(first) && !first.startsWith("-"));
 }
 
-test("the wire format is the one that the newest version pins: change it only with a new version", () => {
-  assert.equal(PROTOCOL_VERSIONS.at(-1)?.schemaHash, schemaHash());
-});
-
-test("versions are numbered from 1, and each has a schema of its own", () => {
-  assert.deepEqual(
-    PROTOCOL_VERSIONS.map(({ version }) => version),
-    PROTOCOL_VERSIONS.map((_, index) => index + 1),
-  );
-  assert.equal(PROTOCOL_VERSION, PROTOCOL_VERSIONS.length);
-  assert.equal(new Set(PROTOCOL_VERSIONS.map(({ schemaHash: hash }) => hash)).size, PROTOCOL_VERSIONS.length);
-});
-
-test("negotiateVersion() takes the highest that both speak", () => {
-  assert.equal(negotiateVersion(PROTOCOL_VERSION + 5), PROTOCOL_VERSION);
-  assert.equal(negotiateVersion(OLDEST_PROTOCOL_VERSION), OLDEST_PROTOCOL_VERSION);
-  assert.equal(negotiateVersion(OLDEST_PROTOCOL_VERSION - 1), undefined);
-});
-
 test("message numbers are unique", () => {
   const ids = Object.values(MESSAGE_TABLES).map(({ id }) => id);
   assert.equal(new Set(ids).size, ids.length);
@@ -55,8 +48,4 @@ test("message numbers are unique", () => {
 test("the README's tables are the code's", () => {
   assert.equal(readmeSchema(), describeSchema());
   assert.deepEqual(readmeTable("Errors"), Object.entries(PROTO_ERROR_CODES));
-  assert.deepEqual(
-    readmeTable("Versions"),
-    PROTOCOL_VERSIONS.map(({ version, changes }): [string, string] => [String(version), changes]),
-  );
 });

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { ProtoError } from "./errors.ts";
+import { ProtoError } from "../sync/errors.ts";
 
 /** For tests: what `call` throws, which must be a ProtoError. */
 export function catchProto(call: () => unknown): ProtoError {

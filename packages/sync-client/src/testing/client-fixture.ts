@@ -1,7 +1,7 @@
 import type { TestContext } from "node:test";
-import type { SyncClientOptions } from "./options.ts";
-import { type Fixture, startClient } from "./testing/fixture.ts";
-import { ScriptedServer } from "./testing/scripted-server.ts";
+import type { SyncClientOptions } from "../options.ts";
+import { type Fixture, startClient } from "./fixture.ts";
+import { ScriptedServer } from "./scripted-server.ts";
 
 interface Scene extends Fixture {
   readonly server: ScriptedServer;

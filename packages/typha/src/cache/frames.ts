@@ -1,0 +1,28 @@
+import { frameMessage, type KV, ProtoError, type ServerMessage } from "@bulrush/proto";
+
+/** Encodes a message into a buffer that the caller owns. Throws a ProtoError if clients could not decode it. */
+export type FrameEncoder = (message: ServerMessage) => Buffer;
+
+/** Frames with several KVs are split above this size. A single KV may use the protocol's full limit. */
+export const MAX_FRAME_BYTES: number = 1024 * 1024;
+
+/**
+ * Creates the encoder for frames that clients share. Compression has a fixed cost of about 50 µs per frame, so small
+ * frames are compressed only when many clients receive them.
+ */
+export function createFrameEncoder(clientCount: () => number): FrameEncoder {
+  return (message) => frameMessage(message, { compressFromBytes: clientCount() >= 100 ? 400 : 1024 });
+}
+
+/** Encodes KVs as snapshot messages, splitting them until each frame is within the limits. */
+export function encodeSnapshotFrames(kvs: readonly KV[], encodeFrame: FrameEncoder): Buffer[] {
+  try {
+    const created = kvs.map(({ path, value, revision }): KV => ({ path, value, revision, updateType: "new" }));
+    const frame = encodeFrame({ type: "snapshot", kvs: created });
+    if (frame.length <= MAX_FRAME_BYTES || kvs.length <= 1) return [frame];
+  } catch (error) {
+    if (!(error instanceof ProtoError) || kvs.length <= 1) throw error;
+  }
+  const middle = kvs.length >> 1;
+  return [kvs.slice(0, middle), kvs.slice(middle)].flatMap((half) => encodeSnapshotFrames(half, encodeFrame));
+}

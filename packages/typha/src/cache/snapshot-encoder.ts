@@ -1,0 +1,167 @@
+import { compareStrings } from "@bulrush/base";
+import { decodeDigests, hashValue, sumHashes } from "@bulrush/proto";
+import type { Breadcrumb } from "./breadcrumb.ts";
+import { encodeSnapshotFrames, type FrameEncoder } from "./frames.ts";
+import { entriesOf, type Subtree, split, type TrieNode } from "./trie.ts";
+
+export interface SnapshotEncoderOptions {
+  readonly encodeFrame: FrameEncoder;
+  /** Resolves on a later turn of the event loop. */
+  readonly yieldTurn: () => Promise<void>;
+  /** Heap size of the KVs that are compressed together, and that are processed between two yields. Default 1.5 MiB. */
+  readonly chunkBytes?: number;
+  /** How far behind the head an `allowStale` snapshot may be, in `offsetBytes`. Default 2 MiB. */
+  readonly reuseBytes?: number;
+}
+
+export interface SnapshotRequest {
+  /** Accept a snapshot from shortly before the request. Only for clients without state, which it cannot roll back. */
+  readonly allowStale?: boolean;
+  /** The validated digests of a hello. If few keys differ, the result is a partial snapshot. */
+  readonly digests?: string | undefined;
+}
+
+export interface EncodedSnapshot {
+  /** The breadcrumb whose snapshot was encoded. The client continues with `crumb.next`. */
+  readonly crumb: Breadcrumb;
+  /** The snapshot frames and the snapshot-end frame, without a status. Clients share them: do not modify. */
+  readonly frames: readonly Buffer[];
+  /** The buckets that a partial snapshot covers. Undefined for a full snapshot. */
+  readonly buckets: readonly number[] | undefined;
+}
+
+/** Statistics of full snapshots. */
+export interface SnapshotCounters {
+  generated: number;
+  reused: number;
+  /** Encoded size of the latest one. */
+  bytes: number;
+}
+
+/** A client that needs a larger share of the keys gets the full snapshot, which compresses better. */
+const MAX_PARTIAL_SHARE = 1 / 8;
+/** Differences of up to this many keys qualify for a partial snapshot at any cache size. */
+const MIN_PARTIAL_KVS = 64;
+
+/**
+ * Turns snapshots into frames on demand. Frames and digests are cached per trie node, so the cost of a snapshot depends
+ * on the changes since the last one, and clients share the buffers even if they start at different sequences.
+ *
+ * Requests run one at a time. All that are waiting use the same breadcrumb, so a burst of connections is served by one
+ * encoding however fast the head moves.
+ */
+export class SnapshotEncoder {
+  readonly counters: SnapshotCounters = { generated: 0, reused: 0, bytes: 0 };
+  readonly #options: Required<SnapshotEncoderOptions>;
+  readonly #head: () => Breadcrumb;
+  readonly #digests = new WeakMap<TrieNode, string>();
+  /** Keyed by subtree ID, not by node, so that the retained history does not keep outdated frames alive. */
+  readonly #chunks = new Map<number, { readonly node: WeakRef<TrieNode>; readonly frames: readonly Buffer[] }>();
+  /** The breadcrumb that the latest request used, and its full snapshot once encoded. */
+  #current: { readonly crumb: Breadcrumb; frames?: readonly Buffer[] } | undefined;
+  /** Resolves when the last queued request has finished. Undefined while idle. */
+  #queue: Promise<void> | undefined;
+  #bytesSinceYield = 0;
+
+  constructor(options: SnapshotEncoderOptions, head: () => Breadcrumb) {
+    this.#options = { chunkBytes: 1.5 * 1024 * 1024, reuseBytes: 2 * 1024 * 1024, ...options };
+    this.#head = head;
+  }
+
+  async encode({ allowStale = false, digests }: SnapshotRequest): Promise<EncodedSnapshot> {
+    const minOffset = this.#head().offsetBytes - (allowStale ? this.#options.reuseBytes : 0);
+    const previous = this.#queue;
+    const finished = Promise.withResolvers<void>();
+    this.#queue = finished.promise;
+    try {
+      await previous;
+      return await this.#serve(minOffset, digests);
+    } finally {
+      if (this.#queue === finished.promise) this.#queue = undefined;
+      finished.resolve();
+      this.expire();
+    }
+  }
+
+  /** Releases the current breadcrumb if no request can use it, because it keeps all later breadcrumbs in memory. */
+  expire(): void {
+    if (this.#queue !== undefined || this.#current === undefined) return;
+    const ageBytes = this.#head().offsetBytes - this.#current.crumb.offsetBytes;
+    if (ageBytes > this.#options.reuseBytes) this.#current = undefined;
+  }
+
+  async #serve(minOffset: number, digests: string | undefined): Promise<EncodedSnapshot> {
+    if (this.#current === undefined || this.#current.crumb.offsetBytes < minOffset)
+      this.#current = { crumb: this.#head() };
+    const current = this.#current;
+    const { crumb } = current;
+    const partial = digests === undefined ? undefined : await this.#encodePartial(crumb, decodeDigests(digests));
+    if (partial !== undefined) return partial;
+
+    if (current.frames === undefined) {
+      current.frames = await this.#encodeSubtrees(crumb, [{ id: 1, node: crumb.snapshot.root }]);
+      this.counters.generated++;
+      this.counters.bytes = current.frames.reduce((sum, frame) => sum + frame.length, 0);
+    } else {
+      this.counters.reused++;
+    }
+    return { crumb, frames: current.frames, buckets: undefined };
+  }
+
+  /** Encodes the buckets that differ from the client's. Returns undefined if they contain too many keys. */
+  async #encodePartial(crumb: Breadcrumb, digests: readonly string[]): Promise<EncodedSnapshot | undefined> {
+    const { root, size } = crumb.snapshot;
+    await this.#computeDigest(root);
+    // Bucket b of n has the subtree ID n + b.
+    const firstId = digests.length;
+    const buckets = split({ id: 1, node: root }, ({ id }) => id >= firstId);
+    const differing = buckets.filter(({ node }, bucket) => this.#digests.get(node) !== digests[bucket]);
+    if (countKVs(differing) > Math.max(MIN_PARTIAL_KVS, size * MAX_PARTIAL_SHARE)) return undefined;
+    const frames = await this.#encodeSubtrees(crumb, differing);
+    return { crumb, frames, buckets: differing.map(({ id }) => id - firstId) };
+  }
+
+  /** Fills `#digests` for the node and all its descendants. */
+  async #computeDigest(node: TrieNode): Promise<string> {
+    let digest = this.#digests.get(node);
+    if (digest !== undefined) return digest;
+    if ("entries" in node) {
+      await this.#throttle(node.bytes);
+      digest = sumHashes(node.entries.map(({ path, value }) => hashValue(path, value)));
+    } else {
+      digest = sumHashes([await this.#computeDigest(node.left), await this.#computeDigest(node.right)]);
+    }
+    this.#digests.set(node, digest);
+    return digest;
+  }
+
+  async #encodeSubtrees({ sequence }: Breadcrumb, subtrees: readonly Subtree[]): Promise<Buffer[]> {
+    const { chunkBytes, encodeFrame } = this.#options;
+    const frames: Buffer[] = [];
+    for (const { id, node } of subtrees.flatMap((subtree) => split(subtree, (part) => part.node.bytes <= chunkBytes))) {
+      if (node.size === 0) continue;
+      let chunk = this.#chunks.get(id);
+      if (chunk?.node.deref() !== node) {
+        await this.#throttle(node.bytes);
+        // Adjacent paths have similar values, so sorting improves compression.
+        const kvs = entriesOf(node).sort((a, b) => compareStrings(a.path, b.path));
+        chunk = { node: new WeakRef(node), frames: encodeSnapshotFrames(kvs, encodeFrame) };
+        this.#chunks.set(id, chunk);
+      }
+      frames.push(...chunk.frames);
+    }
+    return [...frames, encodeFrame({ type: "snapshot-end", sequence, count: countKVs(subtrees) })];
+  }
+
+  /** Yields to timers and sockets if processing `bytes` more would exceed one chunk of work. */
+  async #throttle(bytes: number): Promise<void> {
+    this.#bytesSinceYield += bytes;
+    if (this.#bytesSinceYield <= this.#options.chunkBytes) return;
+    this.#bytesSinceYield = bytes;
+    await this.#options.yieldTurn();
+  }
+}
+
+function countKVs(subtrees: readonly Subtree[]): number {
+  return subtrees.reduce((sum, { node }) => sum + node.size, 0);
+}

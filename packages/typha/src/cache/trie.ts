@@ -1,0 +1,109 @@
+/**
+ * A persistent binary trie of KVs, indexed by the bits of the path's hash. An update copies the nodes from the root to
+ * one leaf and shares all others with the previous version.
+ *
+ * The hash is the sync protocol's, so the nodes at depth d are exactly the protocol's 2^d buckets. A bucket is unchanged
+ * as long as it is the same object, which lets the encoder cache digests and frames per node. A B-tree or a library's
+ * persistent map would need a second index for that.
+ */
+import { bucketOf, type KV } from "@bulrush/proto";
+
+export interface Entry extends KV {
+  /** Estimated heap size. */
+  readonly bytes: number;
+}
+
+interface Totals {
+  /** The number of entries in the subtree. */
+  readonly size: number;
+  /** The sum of their `bytes`. */
+  readonly bytes: number;
+}
+
+interface Branch extends Totals {
+  readonly left: TrieNode;
+  readonly right: TrieNode;
+}
+
+interface Leaf extends Totals {
+  readonly entries: readonly Entry[];
+}
+
+/** Invariant: every leaf is at depth {@link DEPTH}. */
+export type TrieNode = Branch | Leaf;
+
+/** At least the 10 bits of the protocol's finest buckets. With 100,000 keys, a leaf has about 25 entries. */
+const DEPTH = 12;
+const NODE_BYTES = 56;
+const POINTER_BYTES = 8;
+
+export const EMPTY_TRIE: TrieNode = emptyNode(DEPTH);
+
+function emptyNode(height: number): TrieNode {
+  if (height === 0) return { size: 0, bytes: 0, entries: [] };
+  const child = emptyNode(height - 1);
+  return { size: 0, bytes: 0, left: child, right: child };
+}
+
+/** The position of a path in one version of the trie. */
+export interface Position {
+  readonly root: TrieNode;
+  readonly hash: number;
+  readonly leaf: Leaf;
+  /** Undefined if the path does not exist. */
+  readonly entry: Entry | undefined;
+}
+
+export function locate(root: TrieNode, path: string): Position {
+  const hash = bucketOf(path, 1 << DEPTH);
+  let node = root;
+  for (let bit = 1 << (DEPTH - 1); "left" in node; bit >>= 1) node = (hash & bit) === 0 ? node.left : node.right;
+  return { root, hash, leaf: node, entry: node.entries.find((entry) => entry.path === path) };
+}
+
+/** Returns a new root that has `entry` at the position. Undefined deletes the path. */
+export function replace({ root, hash, leaf, entry: previous }: Position, entry: Entry | undefined): TrieNode {
+  const index = previous === undefined ? leaf.size : leaf.entries.indexOf(previous);
+  const entries = entry === undefined ? leaf.entries.toSpliced(index, 1) : leaf.entries.toSpliced(index, 1, entry);
+  const addedBytes = (entry?.bytes ?? 0) - (previous?.bytes ?? 0);
+  const copy = (node: TrieNode, bit: number): TrieNode => {
+    const size = node.size + entries.length - leaf.size;
+    const bytes = node.bytes + addedBytes;
+    if ("entries" in node) return { size, bytes, entries };
+    return (hash & bit) === 0
+      ? { size, bytes, left: copy(node.left, bit >> 1), right: node.right }
+      : { size, bytes, left: node.left, right: copy(node.right, bit >> 1) };
+  };
+  return copy(root, 1 << (DEPTH - 1));
+}
+
+/** Estimates the memory that only the previous version references after {@link replace}. */
+export function replacedBytes({ leaf, entry }: Position): number {
+  return (DEPTH + 2) * NODE_BYTES + leaf.size * POINTER_BYTES + (entry?.bytes ?? 0);
+}
+
+/** Appends all entries of a subtree to `out`, in hash order. */
+export function entriesOf(node: TrieNode, out: Entry[] = []): Entry[] {
+  if (node.size === 0) return out;
+  if ("left" in node) return entriesOf(node.right, entriesOf(node.left, out));
+  for (const entry of node.entries) out.push(entry);
+  return out;
+}
+
+/** A node and its position, numbered as in a binary heap: the root is 1, and the children of n are 2n and 2n + 1. */
+export interface Subtree {
+  readonly id: number;
+  readonly node: TrieNode;
+}
+
+/** Splits a subtree until every part satisfies `isDone` or is a leaf. Appends the parts to `out`, in hash order. */
+export function split(subtree: Subtree, isDone: (part: Subtree) => boolean, out: Subtree[] = []): Subtree[] {
+  const { id, node } = subtree;
+  if ("entries" in node || isDone(subtree)) {
+    out.push(subtree);
+  } else {
+    split({ id: 2 * id, node: node.left }, isDone, out);
+    split({ id: 2 * id + 1, node: node.right }, isDone, out);
+  }
+  return out;
+}

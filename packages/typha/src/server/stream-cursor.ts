@@ -1,0 +1,68 @@
+import type { SyncStatus } from "@bulrush/model";
+import { frameMessage } from "@bulrush/proto";
+import type { Breadcrumb } from "../cache/breadcrumb.ts";
+
+/**
+ * Node keeps a buffer per TLS socket that fits the socket's largest write. Staying below 64 KiB limits that buffer to
+ * four TLS records.
+ */
+const MAX_WRITE_BYTES = 64 * 1024 - 1;
+
+/**
+ * One client's position in the frames it must receive: the welcome and snapshot, then the breadcrumb chain.
+ *
+ * Status frames are generated per client. The first is withheld until the client has caught up with `headSequence`,
+ * because a replayed in-sync would make it enforce outdated policy.
+ */
+export class StreamCursor {
+  readonly #openingFrames: Buffer[];
+  readonly #headSequence: number;
+  #crumb: Breadcrumb;
+  #sentStatus: SyncStatus | undefined;
+
+  /** `openingFrames` bring the client to `crumb`. `headSequence` is the cache's sequence at the time of the welcome. */
+  constructor(openingFrames: readonly Buffer[], crumb: Breadcrumb, headSequence: number) {
+    this.#openingFrames = [...openingFrames];
+    this.#headSequence = headSequence;
+    this.#crumb = crumb;
+    this.#appendStatus(this.#openingFrames);
+  }
+
+  /** The last breadcrumb that was read, or the one that the opening frames lead to. */
+  get crumb(): Breadcrumb {
+    return this.#crumb;
+  }
+
+  get inSnapshot(): boolean {
+    return this.#openingFrames.length > 0;
+  }
+
+  get atHead(): boolean {
+    return !this.inSnapshot && this.#crumb.next === undefined;
+  }
+
+  /** Advances by one write: as many frames as fit in 64 KiB, or one larger frame. Returns no frames at the head. */
+  read(): Buffer[] {
+    const frames: Buffer[] = [];
+    for (let bytes = 0; ; ) {
+      const { next } = this.#crumb;
+      const frame = this.#openingFrames[0] ?? next?.frame;
+      if (frame === undefined || (bytes > 0 && bytes + frame.length > MAX_WRITE_BYTES)) return frames;
+      frames.push(frame);
+      bytes += frame.length;
+      if (this.inSnapshot) {
+        this.#openingFrames.shift();
+      } else if (next !== undefined) {
+        this.#crumb = next;
+        this.#appendStatus(frames);
+      }
+    }
+  }
+
+  #appendStatus(frames: Buffer[]): void {
+    const { sequence, status } = this.#crumb;
+    if (sequence < this.#headSequence || status === this.#sentStatus) return;
+    this.#sentStatus = status;
+    frames.push(frameMessage({ type: "status", sequence, status }));
+  }
+}

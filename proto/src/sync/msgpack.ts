@@ -1,0 +1,45 @@
+import { messageOf } from "@bulrush/base";
+import { Packr, Unpackr } from "msgpackr";
+import { ProtoError } from "./errors.ts";
+import { scanBody } from "./scan.ts";
+
+// Records are defined inline, not shared, so every body can be decoded on its own.
+const unpackr = new Unpackr({ useRecords: true, mapsAsObjects: false, int64AsType: "number" });
+const packr = new Packr({
+  // msgpackr uses this name inside its index of record shapes. A record with such a field would corrupt the index
+  // for all later messages, so that object is written as a map.
+  useRecords: (value: object) => !("__keys__" in value),
+  useToJSON: false,
+});
+
+const SCRATCH_BYTES = 512 * 1024;
+/** Allocated on first use, because the browser console imports this module and has no Buffer. */
+let scratch: Buffer | undefined;
+
+/**
+ * Encodes a message body and checks it with the decoder's own scan. The result is valid until the next call.
+ * Throws PROTO_TOO_BIG or PROTO_MALFORMED for a body that a peer would reject.
+ */
+export function packBody(fields: readonly unknown[]): Uint8Array {
+  // Also releases the larger buffer that msgpackr may have allocated for the previous body.
+  packr.useBuffer((scratch ??= Buffer.allocUnsafeSlow(SCRATCH_BYTES)));
+  let body: Uint8Array;
+  try {
+    body = packr.pack(fields);
+  } catch (cause) {
+    const code = cause instanceof RangeError ? "PROTO_TOO_BIG" : "PROTO_MALFORMED";
+    throw new ProtoError(code, `Cannot encode the message body: ${messageOf(cause)}`, { cause });
+  }
+  scanBody(body);
+  return body;
+}
+
+/** Decodes an untrusted message body. Throws PROTO_TRUNCATED, PROTO_TOO_BIG or PROTO_MALFORMED. */
+export function unpackBody(body: Uint8Array): unknown {
+  scanBody(body);
+  try {
+    return unpackr.unpack(body);
+  } catch (cause) {
+    throw new ProtoError("PROTO_MALFORMED", "Cannot decode the message body", { cause });
+  }
+}
