@@ -2,9 +2,10 @@ import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { openRouteConnection, type RouteConnection } from "@bulrush/netlink";
 import { tempDirectory } from "@bulrush/testkit";
-import { Interfaces } from "../src/kernel/interfaces.ts";
 import type { RouteTarget } from "../src/features/routes/route-class.ts";
 import { RouteTable } from "../src/features/routes/route-table.ts";
+import { Interfaces } from "../src/kernel/interfaces.ts";
+import { runApply } from "../src/testing/apply.ts";
 import { type BenchOptions, digits, median, spent } from "./row.ts";
 import { runTool } from "./tool.ts";
 
@@ -47,9 +48,11 @@ export async function routes({ print, quick }: BenchOptions): Promise<void> {
         deviceRouteProtocol: 3,
       });
       const apply = (): void => {
-        table.release(kernel, 0);
-        const { failures } = table.apply(kernel, 0, () => false);
-        if (failures.length > 0) throw new Error(failures[0]);
+        const { failures } = runApply({ routes: kernel }, (context) => {
+          table.release(context);
+          table.apply(context, () => false);
+        });
+        if (failures.length > 0) throw new Error(failures[0]?.cause);
       };
       apply();
       table.setRoutes("local-workload", DEVICE, targets);

@@ -1,6 +1,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { seededRandom, systemClock } from "@bulrush/base";
+import { MessageWriter, NETLINK_NETFILTER, NetlinkSocket } from "@bulrush/netlink";
 import {
   encodeTransaction,
   formatRuleset,
@@ -10,17 +11,17 @@ import {
   type TableState,
   Transaction,
 } from "@bulrush/nftables";
-import { MessageWriter, NETLINK_NETFILTER, NetlinkSocket } from "@bulrush/netlink";
 import type { ToDataplane } from "@bulrush/proto";
 import { tempDirectory } from "@bulrush/testkit";
+import { zeroCounters } from "../src/api/status.ts";
 import { parseDataplaneConfig } from "../src/config/parse-config.ts";
-import { openHostKernel } from "../src/kernel/host-kernel.ts";
-import { createDataplane } from "../src/loop/dataplane.ts";
-import { RulesetProgrammer } from "../src/kernel/nftables/ruleset-programmer.ts";
-import { Interfaces } from "../src/kernel/interfaces.ts";
+import { WorkloadEndpoints } from "../src/core/workload-endpoints.ts";
 import { RulesetManagers } from "../src/features/policy/managers/ruleset-managers.ts";
-import { WorkloadEndpoints } from "../src/features/workload-endpoints.ts";
 import { renderRuleset } from "../src/features/policy/render-ruleset.ts";
+import { openHostKernel } from "../src/kernel/host-kernel.ts";
+import { Interfaces } from "../src/kernel/interfaces.ts";
+import { RulesetProgrammer } from "../src/kernel/nftables/ruleset-programmer.ts";
+import { createDataplane } from "../src/loop/dataplane.ts";
 import { type BenchOptions, digits, median, percentile, type Row, type Spent, spent } from "./row.ts";
 import { runTool } from "./tool.ts";
 import { endpoint, member, policy, RULES_PER_POLICY, type Sizes, world } from "./world.ts";
@@ -50,6 +51,7 @@ const POLICIES_EACH = 10;
 export class Rig {
   readonly nft: NftConnection = openNftConnection();
   readonly #endpoints = new WorkloadEndpoints();
+  readonly #counters = zeroCounters();
   readonly #managers: RulesetManagers;
   readonly #programmer: RulesetProgrammer;
 
@@ -59,14 +61,15 @@ export class Rig {
       config,
       endpoints: this.#endpoints,
       interfaces: new Interfaces(),
-      onBadMember: (_set, bad) => fail(`no member: ${bad}`),
+      log: (_level, message) => fail(message),
     });
     this.#programmer = new RulesetProgrammer({
       nft: this.nft,
       clock: systemClock(),
       tables: [...this.#managers.tables.values()],
       signal: new AbortController().signal,
-      onWarning: (message, fields) => fail(`${message} ${JSON.stringify(fields)}`),
+      counters: this.#counters,
+      log: (_level, message, fields) => fail(`${message} ${JSON.stringify(fields)}`),
     });
   }
 
@@ -82,10 +85,10 @@ export class Rig {
   }
 
   async readBack(): Promise<void> {
-    const before = this.#programmer.counters.transactions;
+    const before = this.#counters.nftTransactions;
     this.#programmer.queueRefresh();
     await this.#programmer.apply();
-    if (this.#programmer.counters.transactions !== before) fail("a read-back without a change wrote something");
+    if (this.#counters.nftTransactions !== before) fail("a read-back without a change wrote something");
   }
 
   close(): void {
@@ -264,7 +267,7 @@ export async function rendering({ print, quick, scale }: BenchOptions): Promise<
   const measure = async (before: readonly ToDataplane[], change: (round: number) => ToDataplane): Promise<number> => {
     const { config } = parseDataplaneConfig(IPV4_ONLY);
     const endpoints = new WorkloadEndpoints();
-    const managers = new RulesetManagers({ config, endpoints, interfaces: new Interfaces(), onBadMember: fail });
+    const managers = new RulesetManagers({ config, endpoints, interfaces: new Interfaces(), log: fail });
     const feed = (message: ToDataplane): void => {
       endpoints.onUpdate(message);
       managers.onUpdate(message);

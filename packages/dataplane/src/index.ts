@@ -10,14 +10,14 @@ export type { FlowBatch, FlowRecord } from "./api/flow-record.ts";
 export type { EndpointReport, HostReport, StagedChange, StagedConnections, TierReport } from "./api/host-report.ts";
 export type { DataplaneEvents, DataplaneHandle, DataplaneWorkerOptions, InspectableDataplane } from "./api/handle.ts";
 export type { Kernel, RouteAccess, Sysctls } from "./kernel/kernel.ts";
-export { createDataplane, type DataplaneOptions } from "./loop/dataplane.ts";
+export { createDataplane } from "./loop/dataplane.ts";
 export {
   PROTECTION_PROBLEM_KINDS,
   type Protection,
   type ProtectionProblem,
 } from "./api/protection.ts";
 export { PacketJudge } from "./features/flow-recheck/packet-evaluator.ts";
-export type { JudgedPacket } from "./features/flow-recheck/judged-packet.ts";
+export type { JudgedPacket } from "./features/flow-recheck/packet-evaluator.ts";
 export { renderRuleset } from "./features/policy/render-ruleset.ts";
 export type {
   DataplaneCounters,
@@ -26,7 +26,7 @@ export type {
   EndpointStatus,
   FromDataplane,
 } from "./api/status.ts";
-export { VXLAN_DEVICE } from "./features/overlay/vxlan-device.ts";
+export { VXLAN_DEVICE } from "./kernel/interface-names.ts";
 export { readWireguardDevices } from "./features/wireguard/read-wireguard.ts";
 export { startDataplaneWorker } from "./worker/start-worker.ts";
 export { readTrackedFlows, type TrackedFlow } from "./features/flow-recheck/tracked-flows.ts";

@@ -41,3 +41,13 @@ export interface DriftReport {
 
 /** Items of one report or repair. */
 export const MAX_DRIFT_ITEMS = 200;
+
+/** The report before the first apply and after a stop. */
+export const NOT_READY: DriftReport = {
+  ready: false,
+  pending: false,
+  differences: [],
+  more: 0,
+  problems: [],
+  repairs: [],
+};

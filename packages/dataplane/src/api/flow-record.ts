@@ -1,4 +1,14 @@
-import type { FlowSource } from "../features/policy/render/flow-prefix.ts";
+/** The rule that logged a packet, as encoded in its NFLOG prefix. */
+export interface FlowSource {
+  readonly verdict: "deny" | "log";
+  readonly direction: "ingress" | "egress";
+  /** "" for profiles, and where no tier has decided. */
+  readonly tier: string;
+  /** "np/default/allow-dns", "gnp/base"; "profile NAME"; "" for the ends of tiers and endpoints. */
+  readonly policy: string;
+  /** "rule 0"; "end of tier"; "no profile". */
+  readonly rule: string;
+}
 
 /** One flow that a rule has denied or logged. Plain data that survives structured cloning. */
 export interface FlowRecord extends FlowSource {

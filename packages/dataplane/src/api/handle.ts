@@ -32,6 +32,13 @@ export interface InspectableDataplane extends DataplaneHandle {
   inspect(): Promise<DriftReport>;
 }
 
+/** Writes a structured log entry. */
+export type Log = (
+  level: "debug" | "info" | "warn" | "error",
+  message: string,
+  fields?: Readonly<Record<string, unknown>>,
+) => void;
+
 /** Callbacks run on the thread that made the dataplane, never from inside one of its calls. */
 export interface DataplaneEvents {
   readonly onStatus?: (status: DataplaneStatus) => void;
@@ -41,12 +48,7 @@ export interface DataplaneEvents {
   readonly onMessage?: (message: FromDataplane) => void;
   /** Flows that rules have denied or logged, where the flow log is on; at most one batch a second. */
   readonly onFlows?: (batch: FlowBatch) => void;
-  /** A line for the log. */
-  readonly onLog?: (
-    level: "debug" | "info" | "warn" | "error",
-    message: string,
-    fields: Readonly<Record<string, unknown>>,
-  ) => void;
+  readonly onLog?: (...entry: Required<Parameters<Log>>) => void;
   /** The loop has ended by itself: a bug, or a monitor that cannot be had. The process should exit 1. */
   readonly onFatal?: (error: Error) => void;
 }

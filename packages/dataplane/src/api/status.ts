@@ -6,45 +6,60 @@ import type { Protection } from "./protection.ts";
  * sign of life. Plain data that survives structured cloning.
  */
 export interface DataplaneStatus {
-  /**
-   *     waiting-datastore ──InSync──> waiting-interfaces ──monitor listed──> programming ──applied──> in-sync
-   *                                                                              ^                      │
-   *                                                                              └──── a write failed ──┘ (retrying)
-   */
-  readonly phase: "waiting-datastore" | "waiting-interfaces" | "programming" | "in-sync" | "retrying" | "stopped";
+  /** Advances in this order. `retrying` replaces `in-sync` while the last apply had a failure. */
+  readonly phase: "waiting-datastore" | "programming" | "in-sync" | "retrying" | "stopped";
   /** One sentence for people: what it waits for, or what failed last. */
   readonly reason: string;
   /** True once the rules and sets of the first apply are in the kernel, for as long as the loop runs. */
   readonly ready: boolean;
   /** As of the last apply. Always sent before the `onApplied` of that apply. */
   readonly protection: Protection;
-  readonly counters: DataplaneCounters;
+  readonly counters: Readonly<DataplaneCounters>;
 }
 
 /** Totals since start, and sizes of the moment. */
 export interface DataplaneCounters {
   /** Taken off the queue, whether they changed anything or not. */
-  readonly messages: number;
-  readonly applies: number;
-  readonly applyFailures: number;
+  messages: number;
+  applies: number;
+  applyFailures: number;
   /** nf_tables batches that wrote something. */
-  readonly nftTransactions: number;
+  nftTransactions: number;
   /** Whole read-backs of the nf_tables state. */
-  readonly nftReads: number;
-  readonly routeWrites: number;
+  nftReads: number;
+  routeWrites: number;
   /** Objects found different in the kernel at a read-back after the first, by kind. */
-  readonly drift: Readonly<Record<DriftKind, number>>;
-  readonly chains: { readonly ip: number; readonly ip6: number };
-  readonly rules: { readonly ip: number; readonly ip6: number };
-  readonly sets: { readonly ip: number; readonly ip6: number };
+  drift: Record<DriftKind, number>;
+  chains: { readonly ip: number; readonly ip6: number };
+  rules: { readonly ip: number; readonly ip6: number };
+  sets: { readonly ip: number; readonly ip6: number };
   /** Of ours, as the kernel has them. */
-  readonly routes: { readonly ip: number; readonly ip6: number };
+  routes: { readonly ip: number; readonly ip6: number };
   /** Devices of flow tables, and wanted ones that the kernel does not have. */
-  readonly flowtableDevices: { readonly present: number; readonly missing: number };
+  flowtableDevices: { readonly present: number; readonly missing: number };
   /** How long the last apply took; 0 before it. */
-  readonly lastApplyMs: number;
+  lastApplyMs: number;
   /** From the dataplane's start to the end of the first apply; 0 before it. */
-  readonly firstApplyMs: number;
+  firstApplyMs: number;
+}
+
+export function zeroCounters(): DataplaneCounters {
+  return {
+    messages: 0,
+    applies: 0,
+    applyFailures: 0,
+    nftTransactions: 0,
+    nftReads: 0,
+    routeWrites: 0,
+    drift: { chain: 0, set: 0, map: 0, route: 0, neighbour: 0, device: 0, sysctl: 0 },
+    chains: { ip: 0, ip6: 0 },
+    rules: { ip: 0, ip6: 0 },
+    sets: { ip: 0, ip6: 0 },
+    routes: { ip: 0, ip6: 0 },
+    flowtableDevices: { present: 0, missing: 0 },
+    lastApplyMs: 0,
+    firstApplyMs: 0,
+  };
 }
 
 /** Kinds of objects that a read-back compares. */
@@ -68,14 +83,14 @@ export type FromDataplane =
   | LiveMigrationArrival;
 
 /** The key of this host's WireGuard device is another than the datastore has. "": there is no device. */
-export interface WireguardStatusUpdate {
+interface WireguardStatusUpdate {
   readonly msg: "WireguardStatusUpdate";
   readonly ip_version: 4 | 6;
   readonly public_key: string;
 }
 
 /** A machine that was to move here has said that it is here. Sent once for each migration. */
-export interface LiveMigrationArrival {
+interface LiveMigrationArrival {
   readonly msg: "LiveMigrationArrival";
   readonly id: WorkloadEndpointID;
   /** Of both families, without lengths. */

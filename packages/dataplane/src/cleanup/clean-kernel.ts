@@ -7,15 +7,13 @@ import {
   type RouteOperation,
 } from "@bulrush/netlink";
 import { openNftConnection, Transaction } from "@bulrush/nftables";
-import { POD_BRIDGE_OPTIONS } from "../features/pod-discovery/pod-attachments.ts";
 import type { DataplaneConfig } from "../config/dataplane-config.ts";
-import { isOwnTable } from "../kernel/nftables/tables.ts";
+import { POD_BRIDGE_OPTIONS } from "../features/pod-discovery/pod-attachments.ts";
 import { planBandwidth, QUEUE_DEVICE_PREFIX, queueDeviceOf } from "../features/qos/bandwidth-plan.ts";
-import { OWN_PROTOCOL } from "../features/routes/own-protocol.ts";
-import { hasOwnProtocol, isWorkloadInterface } from "../features/routes/route-ownership.ts";
+import { hasOwnProtocol, OWN_PROTOCOL } from "../features/routes/route-ownership.ts";
 import { PERMANENT } from "../features/routes/static-neighbors.ts";
-import { IPIP_DEVICE } from "../features/overlay/ipip-device.ts";
-import { VXLAN_DEVICE } from "../features/overlay/vxlan-device.ts";
+import { IPIP_DEVICE, isWorkloadInterface, VXLAN_DEVICE } from "../kernel/interface-names.ts";
+import { isOwnTable } from "../kernel/nftables/tables.ts";
 import { planHostPortRemoval } from "./host-ports.ts";
 
 /** Receives the outcome for each item, described as in "device vxlan.calico". */

@@ -9,10 +9,9 @@ import {
 } from "@bulrush/netlink";
 import { openFirewallReader, openNftConnection, openNftWatch } from "@bulrush/nftables";
 import { hostFiles } from "./host-files.ts";
-import { newWireguardKey } from "./wireguard-key.ts";
 import type { Kernel } from "./kernel.ts";
-import { procSysctls } from "./proc-sysctls.ts";
-import { virtualDevices } from "./virtual-devices.ts";
+import { procSysctls, virtualDevices } from "./setting-files.ts";
+import { newWireguardKey } from "./wireguard-key.ts";
 
 /**
  * Where the kernel's settings are, when not below /proc/sys: in a container that is not privileged that one is read-only,

@@ -1,7 +1,7 @@
-import type { CancelTimer, Clock } from "@bulrush/base";
+import { type CancelTimer, type Clock, unreachable } from "@bulrush/base";
 import type { InterfaceAddress, Link, RouteEvent, RouteMonitor } from "@bulrush/netlink";
-import type { Kernel } from "./kernel.ts";
 import type { Interface, Interfaces } from "./interfaces.ts";
+import type { Kernel } from "./kernel.ts";
 
 /**
  * What goes for less than this was never gone, for those who watch names: a link that goes down, an address that is
@@ -28,6 +28,12 @@ export interface InterfaceMonitorOptions {
 
 /** What the kernel tells of a route. */
 export type RouteChange = Extract<RouteEvent, { readonly kind: "route" | "route-gone" }>;
+
+/** An interface lost an address, possibly only for a moment. */
+export interface AddressRemoval {
+  readonly kind: "address-gone";
+  readonly address: InterfaceAddress;
+}
 
 interface KnownLink {
   link: Link;
@@ -126,7 +132,11 @@ export class InterfaceMonitor {
         case "route-gone":
           this.#options.onRoute(event);
           break;
+        case "neighbour":
+        case "neighbour-gone":
+          break;
         default:
+          unreachable(event);
       }
     }
   }

@@ -1,11 +1,17 @@
-import { type NftConnection, NftError, type TableRef, Transaction } from "@bulrush/nftables";
+import type { Family } from "@bulrush/ip";
+import type { NftConnection } from "@bulrush/nftables";
+import type { Log } from "../api/handle.ts";
 import type { DataplaneConfig } from "../config/dataplane-config.ts";
 import type { Kernel, Sysctls } from "./kernel.ts";
+import { probe } from "./nftables/probe.ts";
 
-const PROBE: TableRef = { family: "ip6", name: "calico-probe" };
+/** Returns the IP families that the dataplane programs. */
+export function enabledFamilies({ ipv6Support }: DataplaneConfig): Family[] {
+  return ipv6Support ? [4, 6] : [4];
+}
 
 /**
- * The settings without IPv6 where this kernel has none and no rules for it either; `onWarning` says so. The rules of all
+ * The settings without IPv6 where this kernel has none and no rules for it either, with a warning. The rules of all
  * families are one batch: those of a family that the kernel does not know would keep out the others.
  *
  * A kernel that takes the rules gets them, though IPv6 is off (ipv6.disable=1) or not loaded yet: they are there when it
@@ -15,10 +21,10 @@ const PROBE: TableRef = { family: "ip6", name: "calico-probe" };
 export function withSupportedIpv6(
   config: DataplaneConfig,
   kernel: Pick<Kernel, "nft" | "sysctls">,
-  onWarning: (message: string, fields: Readonly<Record<string, unknown>>) => void,
+  log: Log,
 ): DataplaneConfig {
   if (!config.ipv6Support || mayHaveIpv6(kernel.sysctls) || takesRules(kernel.nft)) return config;
-  onWarning("IPv6 stays off: this kernel has none (CONFIG_IPV6)", { setting: "Ipv6Support" });
+  log("warn", "IPv6 stays off: this kernel has none (CONFIG_IPV6)", { setting: "Ipv6Support" });
   return { ...config, ipv6Support: false, wireguard: { ...config.wireguard, 6: false } };
 }
 
@@ -33,18 +39,7 @@ function mayHaveIpv6(sysctls: Sysctls): boolean {
   }
 }
 
-/** Asks in a transaction that fails whatever the answer: nothing is written. */
 function takesRules(nft: NftConnection): boolean {
-  const transaction = new Transaction()
-    .addTable(PROBE)
-    .addChain(PROBE, "c", { type: "filter", hook: "forward", priority: 0, policy: "accept" })
-    .deleteChain(PROBE, "none");
-  try {
-    nft.run(transaction);
-  } catch (error) {
-    if (!(error instanceof NftError)) throw error;
-    const last = transaction.operations.length - 1;
-    return !error.failures.some(({ index }) => index >= 0 && index < last);
-  }
-  return true;
+  const base = { type: "filter", hook: "forward", priority: 0, policy: "accept" } as const;
+  return probe(nft, "ip6", (transaction, table) => transaction.addChain(table, "c", base)) ?? true;
 }

@@ -3,7 +3,7 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { test } from "node:test";
 import { kernelTests } from "@bulrush/testkit";
 import { planThreading } from "../features/wireguard/threading.ts";
-import { virtualDevices } from "./virtual-devices.ts";
+import { virtualDevices } from "./setting-files.ts";
 
 kernelTests(import.meta.filename, () => {
   // One of this namespace: what is mounted so far shows the machine's own interfaces.

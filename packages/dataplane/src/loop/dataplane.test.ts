@@ -56,7 +56,7 @@ describe("createDataplane()", () => {
       };
       await host.send(dataplane, ...WORLD);
       assert.equal(host.fatal.length, 1);
-      assert.match(host.fatal[0]?.message ?? "", /Follow interfaces/);
+      assert.match(host.fatal[0]?.message ?? "", /Failed to watch network interfaces/);
       assert.deepEqual([writes(), host.routes.writes], [0, []]);
     });
 

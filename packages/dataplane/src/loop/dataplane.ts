@@ -1,412 +1,280 @@
-import { Backoff, type CancelTimer, type Clock, messageOf } from "@bulrush/base";
+import { isDeepStrictEqual } from "node:util";
+import { type CancelTimer, type Clock, messageOf } from "@bulrush/base";
 import type { ToDataplane } from "@bulrush/proto";
-import type { DeviceWork } from "../features/reconciler.ts";
-import type { DriftReport } from "../api/drift-report.ts";
-import { notReady } from "./inspect-kernel.ts";
+import { type DriftReport, NOT_READY } from "../api/drift-report.ts";
 import type { DataplaneEvents, InspectableDataplane } from "../api/handle.ts";
-import type { Kernel } from "../kernel/kernel.ts";
-import { readableMessage } from "../input/readable-message.ts";
-import { Interfaces } from "../kernel/interfaces.ts";
 import { NOT_ASSESSED, protectionSummary } from "../api/protection.ts";
-import type { RoutesResult } from "../features/routes/routes-manager.ts";
-import type { DataplaneStatus } from "../api/status.ts";
-import { assessProtection } from "./assess-protection.ts";
-import type { HostState } from "./host-state.ts";
-import { startRefreshTimer } from "./refresh-timer.ts";
-import { RecentFailures } from "./recent-failures.ts";
-import type { RulesetProgrammer } from "../kernel/nftables/ruleset-programmer.ts";
-import { inspectRunning } from "./inspect-running.ts";
-import type { Item, Running } from "./running.ts";
-import { startRunning } from "./start-running.ts";
-import { statusCounters } from "./status-counters.ts";
+import { type DataplaneStatus, zeroCounters } from "../api/status.ts";
+import { overlay } from "../config/overlay.ts";
+import { parseDataplaneConfig } from "../config/parse-config.ts";
+import { repeat } from "../core/repeat.ts";
+import type { Kernel } from "../kernel/kernel.ts";
+import { type ApplyResult, Pipeline } from "./pipeline.ts";
+import { RetryPolicy } from "./retry-policy.ts";
 import { Throttle } from "./throttle.ts";
 
-const RETRY = { initialMs: 100, maxMs: 10_000 } as const;
-/** A status is sent at least this often, as a sign of life. */
+/** A status is sent at least this often, as a liveness signal. */
 const HEARTBEAT_MS = 10_000;
+const MAX_LOGGED_FAILURES = 10;
 
-/** All that the loop touches: with fakes it is a pure function of what it is sent. */
-export interface DataplaneOptions {
-  /** As in `DataplaneWorkerOptions`. */
+/** Everything that the loop depends on. With fakes, its behavior is deterministic. */
+interface DataplaneOptions {
   readonly settings: ReadonlyMap<string, string>;
   /** Owned by the caller, who closes it after `stop`. */
   readonly kernel: Kernel;
   readonly clock: Clock;
-  /** Numbers in [0, 1). */
+  /** Returns numbers in [0, 1). */
   readonly random: () => number;
   readonly events: DataplaneEvents;
 }
 
-/**
- * Makes a dataplane that runs in this thread. Nothing is read, written or listened to before the first message.
- *
- *     send, mark ──> queue ──drain──> managers ──dirty?──> gates: InSync message, interfaces listed
- *                                                            │ both
- *                      ┌─────────────────────────────────────┘
- *                      v
- *     throttle ──> deferred work ──> peering addresses; ───> nf_tables batch ──> routes, ──> sysctls ──> statuses ──> onApplied
- *        ^         (pod discovery)   addresses released:         │   │           neighbours      │
- *        │                           route and flows go          │   │               │           │
- *        │                               │ failures              │   │               │ failures  │ failures
- *        └────── retry, 100 ms to 10 s ──┴───────────────────────│───┴───────────────┴───────────┘
- *                                                                v 10 tries fail
- *                                                            onFatal (kernel state stays)
- *
- * The host starts to forward packets after the first nf_tables batch. One pass runs at a time; what arrives meanwhile
- * waits in the queue. `stop` leaves the kernel as it is.
- */
+/** Creates a dataplane that runs in this thread. It does not access the kernel before the first message. */
 export function createDataplane(options: DataplaneOptions): InspectableDataplane {
   return new DataplaneLoop(options);
 }
 
+/**
+ *     idle ──first message──> waiting-datastore ──InSync──> programming ──first apply──> ready
+ *
+ * `stop()` or a fatal error leads from any state to `stopped`, which is final.
+ */
+type State =
+  | { readonly kind: "idle" | "stopped" }
+  | { readonly kind: "waiting-datastore" | "programming"; readonly pipeline: Pipeline }
+  | { readonly kind: "ready"; readonly pipeline: Pipeline; readonly lastApply: ApplyResult };
+
+type Request =
+  | { readonly kind: "messages"; readonly messages: readonly ToDataplane[]; readonly onTaken: () => void }
+  | { readonly kind: "mark"; readonly sequence: number }
+  | { readonly kind: "inspect"; readonly onReport: (report: DriftReport) => void }
+  | { readonly kind: "apply" };
+
+/**
+ * Decides when the reconcilers run. One pass handles all queued requests:
+ *
+ *     send, mark, inspect ──┐
+ *     kernel events ────────┼─> queue ─> deliver messages ─> apply, if dirty ─> onStatus ─> onApplied ─> drift reports
+ *     timer ────────────────┘                                  │
+ *       ^────────────────── throttled, failed or requeued ─────┘
+ *
+ * Invariants:
+ * - Nothing is written before `InSync` or removed on stop, so the previous rules protect the host across a restart.
+ * - At most one pass runs at a time. Until the loop stops, `#draining` is set whenever the queue is not empty.
+ * - `#dirty` is true from a change until the start of the apply that covers it. A mark is acknowledged only while it
+ *   is false, so all rules sent before the mark are in the kernel. Failures that are retried do not delay a mark.
+ * - `#timer` is set for the earliest time requested since the last apply began.
+ * - Every `send` and `inspect` resolves, even if the loop stops.
+ */
 class DataplaneLoop implements InspectableDataplane {
   readonly #options: DataplaneOptions;
-  readonly #clock: Clock;
-  readonly #interfaces = new Interfaces();
-  readonly #throttle: Throttle;
-  readonly #retry: Backoff;
-  readonly #timers = new Map<string, CancelTimer>();
-  readonly #counters = { messages: 0, applies: 0, applyFailures: 0, routeWrites: 0, lastApplyMs: 0, firstApplyMs: 0 };
-  readonly #drift = { route: 0, neighbour: 0, device: 0, sysctl: 0 };
   readonly #startMs: number;
-  readonly #onWarning = (message: string): void => this.#options.events.onLog?.("warn", message, {});
+  readonly #throttle: Throttle;
+  readonly #retry: RetryPolicy;
   readonly #abort = new AbortController();
-  #queue: Item[] = [];
-  #running: Running | undefined;
-  #datastoreInSync = false;
-  #interfacesInSync = false;
+  readonly #counters = zeroCounters();
+  readonly #queue: Request[] = [];
+  #state: State = { kind: "idle" };
   #dirty = false;
-  #failed: string | undefined;
-  readonly #failures = new RecentFailures();
-  readonly #fileFailures = new RecentFailures();
-  #mark: number | undefined;
-  #passScheduled = false;
-  #passDone: Promise<void> = Promise.resolve();
-  #passRuns = false;
-  #wakeAgain = false;
-  #stopped = false;
-  #lastStatus = "";
-  #protection = NOT_ASSESSED;
+  #isInputStale = false;
+  #pendingMark: number | undefined;
+  #draining: Promise<void> | undefined;
+  #timer: { readonly atMs: number; readonly cancel: CancelTimer } | undefined;
+  #lastStatus: DataplaneStatus | undefined;
 
   constructor(options: DataplaneOptions) {
     this.#options = options;
-    this.#clock = options.clock;
     this.#startMs = options.clock.monotonicMs();
     this.#throttle = new Throttle(this.#startMs);
-    this.#retry = new Backoff(RETRY, options.random);
-    const cancel = startRefreshTimer(
-      this.#clock,
-      () => 0,
-      HEARTBEAT_MS,
-      () => this.#tellStatus(true),
-    );
-    this.#timers.set("heartbeat", cancel);
+    this.#retry = new RetryPolicy(options.random);
+    const heartbeat = (): void => this.#publishStatus({ force: true });
+    repeat(options.clock, this.#abort.signal, () => HEARTBEAT_MS, heartbeat);
   }
 
   send(messages: readonly ToDataplane[]): Promise<void> {
-    return new Promise((taken) => {
-      this.#queue.push({ kind: "messages", messages, taken });
-      this.#wake();
-    });
+    return new Promise((onTaken) => this.#enqueue({ kind: "messages", messages, onTaken }));
   }
 
   mark(sequence: number): void {
-    this.#queue.push({ kind: "mark", sequence });
-    this.#wake();
+    this.#enqueue({ kind: "mark", sequence });
   }
 
   setInputStale(isStale: boolean): void {
-    this.#running?.state.attachments.setInputStale(isStale);
+    this.#isInputStale = isStale;
   }
 
   resync(): void {
-    this.#running?.programmer.queueRefresh();
-    this.#running?.state.attachments.queueResync();
-    this.#running?.state.routes.queueResync();
-    for (const device of this.#running?.state.devices ?? []) device.queueResync();
-    this.#running?.state.peerAddresses.queueResync();
-    this.#running?.state.hostSysctls.queueResync();
-    this.#running?.state.sysctls.queueResync();
-    this.#setDirty();
+    if ("pipeline" in this.#state) this.#state.pipeline.resync();
   }
 
   inspect(): Promise<DriftReport> {
-    return new Promise((report) => {
-      if (this.#stopped) report(this.#inspect());
-      else this.#queue.push({ kind: "inspect", report });
-      this.#wake();
-    });
+    return new Promise((onReport) => this.#enqueue({ kind: "inspect", onReport }));
   }
 
   async stop(): Promise<void> {
     await this.#shutDown();
-    await this.#passDone;
+    await this.#draining;
   }
 
-  async #shutDown(): Promise<void> {
-    if (this.#stopped) return;
-    this.#stopped = true;
-    this.#abort.abort();
-    for (const cancel of this.#timers.values()) cancel();
-    const rest = this.#queue;
-    this.#queue = [];
-    for (const item of rest) this.#abandon(item);
-    for (const device of this.#running?.state.devices ?? []) device.stop?.();
-    await this.#running?.monitor.stop();
-    await this.#running?.drift.stop();
-    await this.#running?.flows.stop();
-    this.#tellStatus(false);
+  #enqueue(request: Request): void {
+    this.#queue.push(request);
+    this.#draining ??= this.#drain();
   }
 
-  /** Nobody must wait for a loop that has stopped. */
-  #abandon(item: Item): void {
-    if (item.kind === "messages") item.taken();
-    else if (item.kind === "inspect") item.report(this.#inspect());
-  }
-
-  #setDirty(): void {
-    this.#dirty = true;
-    this.#wake();
-  }
-
-  #wake(): void {
-    // What comes in the middle of a pass may have missed its turn in it.
-    if (this.#passRuns) this.#wakeAgain = true;
-    if (this.#passScheduled || this.#passRuns || this.#stopped) return;
-    this.#passScheduled = true;
-    setImmediate(() => {
-      this.#passScheduled = false;
-      this.#passDone = this.#pass();
-    });
-  }
-
-  #wakeIn(name: string, delayMs: number): void {
-    this.#timers.get(name)?.();
-    this.#timers.set(
-      name,
-      this.#clock.after(delayMs, () => this.#setDirty()),
-    );
-  }
-
-  async #pass(): Promise<void> {
-    if (this.#stopped) return;
-    this.#passRuns = true;
-    try {
-      this.#drain();
-      if (this.#dirty && this.#datastoreInSync && this.#interfacesInSync && this.#running !== undefined) {
-        const waitMs = this.#throttle.take(this.#clock.monotonicMs());
-        if (waitMs > 0) this.#wakeIn("throttle", waitMs);
-        else await this.#apply(this.#running);
+  async #drain(): Promise<void> {
+    while (this.#queue.length > 0) {
+      // Lets the requests and kernel events of one event loop turn share a pass.
+      await new Promise((resolve) => setImmediate(resolve));
+      const requests = this.#queue.splice(0);
+      for (const request of requests) if (request.kind === "messages") request.onTaken();
+      try {
+        if (this.#state.kind !== "stopped") await this.#pass(requests);
+      } catch (error) {
+        await this.#shutDown(error instanceof Error ? error : new Error(messageOf(error)));
       }
-      // Status first: an acknowledgment must not overtake the problems of the same apply.
-      this.#tellStatus(false);
-      this.#tellApplied();
-      this.#answerInspections();
-    } catch (error) {
-      // Nothing is dead that was told to stop.
-      if (!this.#stopped) await this.#die(error instanceof Error ? error : new Error(messageOf(error)));
-    } finally {
-      this.#passRuns = false;
+      let report: DriftReport | undefined;
+      for (const request of requests) {
+        if (request.kind !== "inspect") continue;
+        report ??= this.#state.kind === "ready" ? this.#state.pipeline.inspect(this.#dirty) : NOT_READY;
+        request.onReport(report);
+      }
     }
-    if (!this.#wakeAgain && this.#queue.length === 0) return;
-    this.#wakeAgain = false;
-    this.#wake();
+    this.#draining = undefined;
   }
 
-  #drain(): void {
-    const items = this.#queue.filter(({ kind }) => kind !== "inspect");
-    this.#queue = this.#queue.filter(({ kind }) => kind === "inspect");
-    // The sender may go on: what it sends now waits for the next pass.
-    for (const item of items) if (item.kind === "messages") item.taken();
-    for (const item of items) {
-      if (item.kind === "mark") this.#mark = item.sequence;
-      else if (item.kind === "messages") for (const message of item.messages) this.#onMessage(message);
+  async #pass(requests: readonly Request[]): Promise<void> {
+    for (const request of requests) {
+      if (request.kind === "mark") this.#pendingMark = request.sequence;
+      else if (request.kind === "messages") for (const message of request.messages) this.#deliver(message);
     }
+    if (this.#dirty && (this.#state.kind === "programming" || this.#state.kind === "ready")) {
+      const waitMs = this.#throttle.take(this.#options.clock.monotonicMs());
+      if (waitMs > 0) this.#requestApply(waitMs);
+      else await this.#apply(this.#state.pipeline);
+    }
+    // Status first: an acknowledgment must not overtake the problems of the same apply.
+    this.#publishStatus();
+    if (this.#pendingMark === undefined || this.#dirty || this.#state.kind !== "ready") return;
+    this.#options.events.onApplied?.(this.#pendingMark);
+    this.#pendingMark = undefined;
   }
 
-  /** After the pass, so that what came before the question is in the kernel if it can be. */
-  #answerInspections(): void {
-    const asked = this.#queue.filter((item) => item.kind === "inspect");
-    if (asked.length === 0) return;
-    this.#queue = this.#queue.filter(({ kind }) => kind !== "inspect");
-    const report = this.#inspect();
-    for (const item of asked) item.report(report);
-  }
-
-  #inspect(): DriftReport {
-    const repairs = this.#running?.drift.repairs() ?? [];
-    if (this.#running === undefined || this.#counters.applies === 0 || this.#stopped) return notReady(repairs);
-    return inspectRunning(this.#running, this.#options.kernel, this.#clock.monotonicMs(), this.#dirty);
-  }
-
-  #onMessage(received: ToDataplane): void {
+  #deliver(message: ToDataplane): void {
     this.#counters.messages++;
-    const message = readableMessage(received, (of, what) =>
-      this.#options.events.onLog?.("error", "Leave out what cannot be read", { of, what: what.slice(0, 10) }),
-    );
-    this.#running ??= this.#start(message.msg === "ConfigUpdate" ? message.config : new Map());
-    if (message.msg === "InSync") this.#datastoreInSync = true;
-    this.#running.state.onUpdate(this.#running.support.supported(message));
-    this.#running.forwarding.onUpdate(message);
+    if (this.#state.kind === "idle") this.#start(message);
+    if (!("pipeline" in this.#state)) return;
+    const { kind, pipeline } = this.#state;
+    pipeline.onUpdate(message);
+    if (message.msg === "InSync" && kind === "waiting-datastore") this.#state = { kind: "programming", pipeline };
     this.#dirty = true;
   }
 
-  #start(config: ReadonlyMap<string, string>): Running {
-    const running = startRunning(config, {
-      options: this.#options,
-      interfaces: this.#interfaces,
+  #start(first: ToDataplane): void {
+    const { config, problems } = parseDataplaneConfig(
+      overlay(this.#options.settings, first.msg === "ConfigUpdate" ? first.config : new Map()),
+    );
+    for (const { message, name } of problems) this.#options.events.onLog?.("warn", message, { setting: name });
+    const pipeline = new Pipeline({
+      ...this.#options,
+      config,
+      counters: this.#counters,
       signal: this.#abort.signal,
-      setDirty: () => this.#setDirty(),
-      wakeIn: (name, delayMs) => this.#wakeIn(name, delayMs),
-      keepTimer: (name, cancel) => this.#timers.set(name, cancel),
-      onFatal: (error) => void this.#die(error),
+      log: (level, message, fields = {}) => this.#options.events.onLog?.(level, message, fields),
+      requestApply: (delayMs) => this.#requestApply(delayMs),
+      isInputStale: () => this.#isInputStale,
+      onFatal: (error) => void this.#shutDown(error),
     });
-    this.#interfacesInSync = true;
-    return running;
+    this.#state = { kind: "waiting-datastore", pipeline };
+    pipeline.start();
   }
 
-  async #apply(running: Running): Promise<void> {
-    const { drift, leftovers, programmer, recheck, state } = running;
-    const { events, kernel } = this.#options;
-    const startMs = this.#clock.monotonicMs();
+  async #apply(pipeline: Pipeline): Promise<void> {
+    const { clock, events } = this.#options;
+    const startMs = clock.monotonicMs();
     this.#dirty = false;
-    const discovery = state.attachments.discover(() => running.monitor.links(), kernel, startMs);
-    if (discovery.pollInMs !== undefined) this.#wakeIn("discovery", discovery.pollInMs);
-    const failures = [...discovery.failures];
-    state.completeDeferredWork();
-    this.#devicesStep([state.peerAddresses], "peer", programmer, failures);
-    this.#routesStep(state.routes.release(kernel.routes, kernel.conntrack, this.#clock.monotonicMs()), failures);
-    await programmer.apply();
-    while (state.ruleset.hasLeftovers) {
-      state.completeDeferredWork();
-      await programmer.apply();
-    }
-    failures.push(...state.attachments.deleteReleasedFlows(kernel));
-    // Not before the rules: a host that forwards without them lets everything through.
-    state.hostSysctls.keepAnnouncedRoutes(kernel.sysctls, kernel.routes, this.#onWarning);
-    this.#sysctlsStep(state.hostSysctls, failures);
-    this.#routesStep(state.routes.apply(kernel.routes, this.#clock.monotonicMs()), failures);
-    // Once routes say where flows lead.
-    failures.push(...recheck.run());
-    this.#devicesStep(state.devices, "device", programmer, failures);
-    failures.push(...state.mtuFile.apply(kernel.files));
-    this.#sysctlsStep(state.sysctls, failures);
-    drift.settle();
-    leftovers.run();
-    this.#protection = assessProtection(running, this.#interfaces);
+    this.#cancelTimer();
+    const result = await pipeline.apply();
+    if (this.#state.kind === "stopped") return;
+
+    const nowMs = clock.monotonicMs();
+    const isFirst = this.#state.kind === "programming";
+    const { failures, messages, requeueAtMs } = result;
+    this.#state = { kind: "ready", pipeline, lastApply: result };
     this.#counters.applies++;
-    this.#counters.lastApplyMs = this.#clock.monotonicMs() - startMs;
-    for (const message of state.messages()) events.onMessage?.(message);
-    this.#settle(failures);
-    this.#statusFilesStep(state);
-  }
-
-  /** The books of one half of a round of routes. */
-  #routesStep(result: RoutesResult, failures: string[]): void {
-    this.#counters.routeWrites += result.writes;
-    this.#drift.route += result.routeDrift;
-    this.#drift.neighbour += result.neighbourDrift;
-    this.#running?.drift.repaired(result.drift);
-    failures.push(...result.failures);
-    for (const warning of result.warnings) this.#options.events.onLog?.("warn", warning, {});
-    if (result.againAtMs !== undefined)
-      this.#wakeIn("grace", Math.max(0, result.againAtMs - this.#clock.monotonicMs()));
-  }
-
-  #devicesStep(devices: readonly DeviceWork[], timer: string, programmer: RulesetProgrammer, failures: string[]): void {
-    const nowMs = this.#clock.monotonicMs();
-    for (const [i, device] of devices.entries()) {
-      const result = device.apply(this.#options.kernel.routes, nowMs, this.#options.kernel, (transaction) =>
-        programmer.runAside(transaction),
-      );
-      this.#drift.device += result.drift;
-      this.#running?.drift.repaired(result.repaired ?? []);
-      failures.push(...result.failures);
-      for (const warning of result.warnings ?? []) this.#options.events.onLog?.("warn", warning, {});
-      if (result.againAtMs !== undefined) this.#wakeIn(`${timer} ${i}`, Math.max(0, result.againAtMs - nowMs));
-    }
-  }
-
-  /** They have a time of their own for the next try, and hold nothing else back. */
-  #statusFilesStep({ routes, statuses, statusFiles }: HostState): void {
-    const nowMs = this.#clock.monotonicMs();
-    const ready = [...statuses.up()].filter(({ endpoint }) => routes.isTried(endpoint.name));
-    const result = statusFiles?.apply(this.#options.kernel.files, ready, nowMs);
-    const failures = result?.failures ?? [];
-    if (failures.length > 0 && this.#fileFailures.hasNews(failures, nowMs))
-      for (const failure of failures.slice(0, 10)) this.#options.events.onLog?.("warn", failure, {});
-    if (result?.againAtMs !== undefined) this.#wakeIn("status files", Math.max(0, result.againAtMs - nowMs));
-  }
-
-  #sysctlsStep(part: HostState["hostSysctls" | "sysctls"], failures: string[]): void {
-    const result = part.apply(this.#options.kernel.sysctls, this.#onWarning);
-    this.#drift.sysctl += result.drift.length;
-    this.#running?.drift.repaired(result.drift);
-    failures.push(...result.failures);
-  }
-
-  /**
-   * The rules and sets are in the kernel here. What failed besides is told and tried again, and holds back nobody who
-   * waits for policy: it may fail for good.
-   */
-  #settle(failures: readonly string[]): void {
-    const { events } = this.#options;
-    const nowMs = this.#clock.monotonicMs();
-    this.#failed = failures[0];
+    this.#counters.lastApplyMs = nowMs - startMs;
+    if (isFirst) this.#counters.firstApplyMs = nowMs - this.#startMs;
     if (failures.length > 0) {
       this.#counters.applyFailures++;
-      events.onLog?.("warn", "Apply", { failures: failures.slice(0, 10), more: Math.max(0, failures.length - 10) });
+      const fields = { failures: failures.slice(0, MAX_LOGGED_FAILURES), total: failures.length };
+      events.onLog?.("warn", "Failed to apply some dataplane changes; will retry", fields);
     }
-    // What fails for good has long pauses by now; another does not wait for its turn.
-    if (this.#failures.hasNews(failures, nowMs)) this.#retry.reset();
-    if (failures.length > 0) this.#wakeIn("retry", this.#retry.nextMs());
-    if (this.#counters.applies > 1) return;
-    this.#counters.firstApplyMs = nowMs - this.#startMs;
-    events.onMessage?.({ msg: "DataplaneInSync" });
+    const nextMs = Math.min(requeueAtMs, this.#retry.retryAtMs(failures, nowMs));
+    if (nextMs < Infinity) this.#requestApply(Math.max(0, nextMs - nowMs));
+    for (const message of messages) events.onMessage?.(message);
+    if (isFirst) events.onMessage?.({ msg: "DataplaneInSync" });
   }
 
-  /**
-   * A mark counts as applied when all rules and sets of what came before it are in the kernel. Routes and settings that
-   * fail for reasons of their own (and are tried again) do not hold it back: policy is what senders wait for.
-   */
-  #tellApplied(): void {
-    if (this.#mark === undefined || this.#dirty || this.#counters.applies === 0) return;
-    const sequence = this.#mark;
-    this.#mark = undefined;
-    this.#options.events.onApplied?.(sequence);
+  #requestApply(delayMs?: number): void {
+    if (this.#state.kind === "stopped") return;
+    if (delayMs === undefined) {
+      this.#dirty = true;
+      if (this.#queue.length === 0) this.#enqueue({ kind: "apply" });
+      return;
+    }
+    const atMs = this.#options.clock.monotonicMs() + delayMs;
+    if (this.#timer !== undefined && this.#timer.atMs <= atMs) return;
+    this.#cancelTimer();
+    const cancel = this.#options.clock.after(delayMs, () => {
+      this.#timer = undefined;
+      this.#requestApply();
+    });
+    this.#timer = { atMs, cancel };
   }
 
-  /** Stops for good and says so. Not to be awaited by a pass's own stop: hence no wait for the pass. */
-  async #die(error: Error): Promise<void> {
-    if (this.#stopped) return;
-    await this.#shutDown();
-    this.#options.events.onFatal?.(error);
+  #cancelTimer(): void {
+    this.#timer?.cancel();
+    this.#timer = undefined;
   }
 
-  #tellStatus(always: boolean): void {
-    const status = this.#status();
-    const text = JSON.stringify(status);
-    if (!always && text === this.#lastStatus) return;
-    this.#lastStatus = text;
+  /** Only the first call has an effect, so errors during shutdown are not fatal. */
+  async #shutDown(fatalError?: Error): Promise<void> {
+    const previous = this.#state;
+    if (previous.kind === "stopped") return;
+    this.#state = { kind: "stopped" };
+    this.#abort.abort();
+    this.#cancelTimer();
+    if ("pipeline" in previous) await previous.pipeline.stop();
+    this.#publishStatus();
+    if (fatalError !== undefined) this.#options.events.onFatal?.(fatalError);
+  }
+
+  #publishStatus({ force = false } = {}): void {
+    const state = this.#state;
+    const status: DataplaneStatus = {
+      ...describeState(state),
+      ready: state.kind === "ready",
+      protection: state.kind === "ready" ? state.lastApply.protection : (this.#lastStatus?.protection ?? NOT_ASSESSED),
+      counters: structuredClone(this.#counters),
+    };
+    if (!force && isDeepStrictEqual(status, this.#lastStatus)) return;
+    this.#lastStatus = status;
     this.#options.events.onStatus?.(status);
   }
+}
 
-  #status(): DataplaneStatus {
-    return {
-      ...this.#phase(),
-      ready: this.#counters.applies > 0 && !this.#stopped,
-      protection: this.#protection,
-      counters: statusCounters(this.#counters, this.#drift, this.#running),
-    };
-  }
-
-  #phase(): Pick<DataplaneStatus, "phase" | "reason"> {
-    if (this.#stopped) return { phase: "stopped", reason: "The dataplane has stopped; the kernel keeps its state" };
-    if (!this.#datastoreInSync)
+function describeState(state: State): Pick<DataplaneStatus, "phase" | "reason"> {
+  switch (state.kind) {
+    case "idle":
+    case "waiting-datastore":
       return { phase: "waiting-datastore", reason: "Waiting for the datastore to be in sync" };
-    if (!this.#interfacesInSync) return { phase: "waiting-interfaces", reason: "Waiting for the list of interfaces" };
-    if (this.#failed !== undefined) return { phase: "retrying", reason: this.#failed };
-    if (this.#counters.applies === 0) return { phase: "programming", reason: "Writing the first state to the kernel" };
-    return { phase: "in-sync", reason: `In sync; ${protectionSummary(this.#protection)}` };
+    case "programming":
+      return { phase: "programming", reason: "Writing the first state to the kernel" };
+    case "ready": {
+      const [failure] = state.lastApply.failures;
+      return failure === undefined
+        ? { phase: "in-sync", reason: `In sync; ${protectionSummary(state.lastApply.protection)}` }
+        : { phase: "retrying", reason: `Failed to ${failure.operation}: ${failure.cause}` };
+    }
+    case "stopped":
+      return { phase: "stopped", reason: "The dataplane has stopped; the kernel keeps its state" };
   }
 }

@@ -264,7 +264,7 @@ describe("inspect()", () => {
     host.nft.failReads(new NftError("Read failed", { code: NFT_ERROR_CODES.readFailed, op: "Read table" }));
     const report = dataplane.inspect();
     await host.settle();
-    assert.deepEqual((await report).problems, ["nf_tables: Read failed"]);
+    assert.deepEqual((await report).problems, ["policy: Read failed"]);
   });
 
   it("is answered by a loop that has stopped", async () => {

@@ -114,7 +114,7 @@ describe("interfaces, routes and settings", () => {
       await host.advance(60_000);
       assert.equal(told(), 1);
       assert.equal(host.status?.phase, "retrying");
-      assert.match(host.status?.reason ?? "", /^replace-route 10\.65\.0\.7\/32: /);
+      assert.match(host.status?.reason ?? "", /^Failed to update route 10\.65\.0\.7\/32: /);
       const tries = host.status?.counters.applyFailures ?? 0;
       assert.ok(tries >= 10 && tries <= 16, `Expected pauses of 0.1 s, doubling to 10 s; got ${tries} tries`);
       host.routes.failWritesOf = undefined;
@@ -142,7 +142,7 @@ describe("interfaces, routes and settings", () => {
       assert.deepEqual(host.messages.at(-1), IN_SYNC_TOLD);
       assert.deepEqual(host.routes.listing(), ["10.65.0.7/32 dev calia proto 3 metric 1024"]);
       assert.equal(host.routes.neighbourListing().length, 1);
-      assert.match(host.status?.reason ?? "", /^List routes of IPv6: /);
+      assert.match(host.status?.reason ?? "", /^Failed to list IPv6 routes: /);
       host.routes.failListings = false;
       await host.advance(200);
       assert.deepEqual([host.routes.listing().length, host.status?.phase], [2, "in-sync"]);

@@ -1,10 +1,9 @@
 import { Worker } from "node:worker_threads";
 import { unreachable } from "@bulrush/base";
 import type { ToDataplane } from "@bulrush/proto";
+import { type DriftReport, NOT_READY } from "../api/drift-report.ts";
 import { DataplaneError } from "../api/errors.ts";
-import type { DriftReport } from "../api/drift-report.ts";
-import { notReady } from "../loop/inspect-kernel.ts";
-import type { DataplaneEvents, InspectableDataplane, DataplaneWorkerOptions } from "../api/handle.ts";
+import type { DataplaneEvents, DataplaneWorkerOptions, InspectableDataplane } from "../api/handle.ts";
 import type { FromWorker, ToWorker, WorkerData } from "./protocol.ts";
 
 /**
@@ -91,7 +90,7 @@ class WorkerHandle implements InspectableDataplane {
   }
 
   inspect(): Promise<DriftReport> {
-    if (this.#isOver) return Promise.resolve(notReady());
+    if (this.#isOver) return Promise.resolve(NOT_READY);
     const question = this.#nextQuestion++;
     return new Promise((report) => {
       this.#questions.set(question, report);
@@ -156,7 +155,7 @@ class WorkerHandle implements InspectableDataplane {
     this.#isOver = true;
     for (const taken of this.#waiting.values()) taken();
     this.#waiting.clear();
-    for (const report of this.#questions.values()) report(notReady());
+    for (const report of this.#questions.values()) report(NOT_READY);
     this.#questions.clear();
   }
 }

@@ -76,10 +76,13 @@ function compileStatement(builder: RuleBuilder, statement: Statement): void {
     }
     case "limit": {
       const { rate, unit, burst, over } = statement;
+      checkUint32("rate limit", rate);
+      checkUint32("burst", burst);
       out.push({ name: "limit", rate, unitSeconds: UNIT_SECONDS[unit], burst, over, bytes: false });
       return;
     }
     case "connlimit":
+      checkUint32("connection limit", statement.count);
       out.push({ name: "connlimit", count: statement.count, over: statement.over });
       return;
     case "reject":
@@ -135,6 +138,10 @@ function compileSetMark(out: Expression[], mask: number, value: number): void {
       },
     );
   out.push({ name: "meta", direction: "set", key: META_KEY.mark, register: REG_1 });
+}
+
+function checkUint32(what: string, value: number): void {
+  if (value >>> 0 !== value) throw invalid(what, value);
 }
 
 function checkPrefix(prefix: string): void {

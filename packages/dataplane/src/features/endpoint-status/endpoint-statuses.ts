@@ -1,35 +1,40 @@
-import type { HostEndpointsManager } from "../policy/managers/host-endpoints-manager.ts";
-import type { Interfaces } from "../../kernel/interfaces.ts";
-import { type LocalWorkload, type WorkloadEndpoints, workloadKey } from "../workload-endpoints.ts";
 import type { EndpointStatus, FromDataplane } from "../../api/status.ts";
+import type { ApplyContext, Host, Reconciler } from "../../core/reconciler.ts";
+import { type LocalWorkload, workloadKey } from "../../core/workload-endpoints.ts";
+import type { HostEndpointsManager } from "../policy/managers/host-endpoints-manager.ts";
+import type { RoutesManager } from "../routes/routes-manager.ts";
 import type { InterfaceSysctls } from "../sysctls/interface-sysctls.ts";
+import { StatusFiles } from "./status-files.ts";
 
-export interface EndpointStatusInputs {
-  readonly endpoints: WorkloadEndpoints;
+interface EndpointStatusInputs extends Pick<Host, "config" | "endpoints" | "interfaces"> {
   readonly hostEndpoints: HostEndpointsManager;
-  readonly interfaces: Interfaces;
+  readonly routes: Pick<RoutesManager, "isTried">;
   readonly sysctls: InterfaceSysctls;
 }
 
-/** Works out what each endpoint's status is, and tells what changed since it told last. */
-export class EndpointStatuses {
+/** Reports changes of endpoint status to the agent and in status files. Must run after policy, routes and sysctls. */
+export class EndpointStatuses implements Reconciler {
   readonly #inputs: EndpointStatusInputs;
   readonly #workloads = new Map<string, Extract<FromDataplane, { msg: "WorkloadEndpointStatusUpdate" }>>();
+  readonly #files: StatusFiles | undefined;
   readonly #hosts = new Map<string, EndpointStatus>();
 
   constructor(inputs: EndpointStatusInputs) {
     this.#inputs = inputs;
+    const prefix = inputs.config.endpointStatusPrefix;
+    this.#files = prefix === "" ? undefined : new StatusFiles(prefix);
   }
 
-  /** Called after a clean apply: "up" promises that policy and settings are in the kernel. */
-  changes(): FromDataplane[] {
-    return [...this.#workloadChanges(), ...this.#hostChanges()];
+  apply(context: ApplyContext): void {
+    context.messages.push(...this.#workloadChanges(), ...this.#hostChanges());
+    this.#files?.apply(context, this.#readyWorkloads());
   }
 
-  /** The workloads that were told to be up. */
-  *up(): Generator<LocalWorkload> {
-    for (const workload of this.#inputs.endpoints.all())
-      if (this.#workloads.get(workloadKey(workload.id))?.status === "up") yield workload;
+  #readyWorkloads(): LocalWorkload[] {
+    const { endpoints, routes } = this.#inputs;
+    return [...endpoints.all()].filter(
+      ({ id, endpoint }) => this.#workloads.get(workloadKey(id))?.status === "up" && routes.isTried(endpoint.name),
+    );
   }
 
   #workloadChanges(): FromDataplane[] {

@@ -1,16 +1,20 @@
 import assert from "node:assert/strict";
 import { beforeEach, describe, it } from "node:test";
 import type { Link, Route } from "@bulrush/netlink";
-import { parseDataplaneConfig } from "../../config/parse-config.ts";
-import { Interfaces } from "../../kernel/interfaces.ts";
-import { RulesetManagers } from "../policy/managers/ruleset-managers.ts";
-import { WorkloadEndpoints } from "../workload-endpoints.ts";
 import type { FromDataplane } from "../../api/status.ts";
+import { parseDataplaneConfig } from "../../config/parse-config.ts";
+import type { Reconciler } from "../../core/reconciler.ts";
+import { WorkloadEndpoints } from "../../core/workload-endpoints.ts";
+import { Interfaces } from "../../kernel/interfaces.ts";
+import { partialKernel, runApply } from "../../testing/apply.ts";
+import { FakeFiles } from "../../testing/fake-files.ts";
+import { FakeRoutes } from "../../testing/fake-routes.ts";
 import { FakeSysctls } from "../../testing/fake-sysctls.ts";
 import { hostEndpoint, workload, workloadRemove } from "../../testing/messages.ts";
-import { EndpointStatuses } from "./endpoint-statuses.ts";
+import { RulesetManagers } from "../policy/managers/ruleset-managers.ts";
 import { HostSysctls } from "../sysctls/host-sysctls.ts";
 import { InterfaceSysctls } from "../sysctls/interface-sysctls.ts";
+import { EndpointStatuses } from "./endpoint-statuses.ts";
 
 const NETS = { ipv4_nets: ["10.65.0.2/32"], ipv6_nets: ["fd65::2/128"] };
 
@@ -27,25 +31,39 @@ describe("endpoint settings and status", () => {
     const { config } = parseDataplaneConfig(new Map(Object.entries(settings)));
     endpoints = new WorkloadEndpoints();
     interfaces = new Interfaces();
-    managers = new RulesetManagers({ config, endpoints, interfaces, onBadMember: () => undefined });
+    managers = new RulesetManagers({ config, endpoints, interfaces, log: () => undefined });
     kernel = new FakeSysctls();
     warnings = [];
     sysctls = new InterfaceSysctls(config, endpoints, interfaces);
-    statuses = new EndpointStatuses({ endpoints, hostEndpoints: managers.hostEndpoints, interfaces, sysctls });
+    statuses = new EndpointStatuses({
+      config,
+      routes: { isTried: () => true },
+      endpoints,
+      hostEndpoints: managers.hostEndpoints,
+      interfaces,
+      sysctls,
+    });
   };
   beforeEach(() => setUp());
 
   const link = (name: string, index: number, up: boolean, ...addresses: readonly string[]): void =>
     interfaces.put(name, { name, index, up, mtu: 1500, addresses: new Set(addresses) });
-  const apply = (): readonly string[] => sysctls.apply(kernel, (message) => warnings.push(message)).failures;
+  const run = (reconciler: Reconciler, sysctls = kernel, routes = new FakeRoutes()) => {
+    const { failures, logs, repair } = runApply({ sysctls, routes }, (context) => reconciler.apply?.(context));
+    warnings.push(...logs);
+    return { failures, drift: repair.items };
+  };
+  const apply = () => run(sysctls).failures;
   /** "default/a up" */
   const told = (): string[] => {
     managers.completeDeferredWork();
-    return statuses.changes().map((message: FromDataplane) => {
-      if (!("id" in message)) return message.msg;
-      const id = typeof message.id === "string" ? message.id : message.id.workload;
-      return "status" in message ? `${id} ${message.status}` : `${id} removed`;
-    });
+    return runApply({ files: new FakeFiles() }, (context) => statuses.apply(context)).messages.map(
+      (message: FromDataplane) => {
+        if (!("id" in message)) return message.msg;
+        const id = typeof message.id === "string" ? message.id : message.id.workload;
+        return "status" in message ? `${id} ${message.status}` : `${id} removed`;
+      },
+    );
   };
 
   it("InterfaceSysctls.apply() makes the host answer for the gateway and forward, once the interface is up", () => {
@@ -113,7 +131,7 @@ describe("endpoint settings and status", () => {
     assert.deepEqual(told(), ["default/a up"]);
   });
 
-  it("EndpointStatuses.changes() says up when active, up and configured; each change once", () => {
+  it("EndpointStatuses.apply() says up when active, up and configured; each change once", () => {
     endpoints.onUpdate(workload("a", NETS));
     assert.deepEqual(told(), ["default/a down"]);
     link("calia", 5, true);
@@ -126,7 +144,7 @@ describe("endpoint settings and status", () => {
     assert.deepEqual(told(), ["default/a removed"]);
   });
 
-  it("EndpointStatuses.changes() says down for an endpoint that is inactive or does not own its interface", () => {
+  it("EndpointStatuses.apply() says down for an endpoint that is inactive or does not own its interface", () => {
     link("cali9", 5, true);
     endpoints.onUpdate(workload("a", { ...NETS, name: "cali9", state: "inactive" }));
     endpoints.onUpdate(workload("b", { ...NETS, name: "cali9" }));
@@ -153,35 +171,28 @@ describe("endpoint settings and status", () => {
     const path = "net/ipv4/conf/calia/proxy_arp";
     kernel.write(path, "0");
     const item = { kind: "sysctl", name: path, what: "changed", detail: "0 in place of 1" };
-    assert.deepEqual(sysctls.inspect(kernel), [item]);
-    assert.deepEqual(sysctls.apply(kernel, () => undefined).drift, []);
+    assert.deepEqual(sysctls.inspect(partialKernel({ sysctls: kernel })), [item]);
+    assert.deepEqual(run(sysctls, kernel).drift, []);
     sysctls.queueResync();
-    assert.deepEqual(sysctls.apply(kernel, () => undefined).drift, [item]);
+    assert.deepEqual(run(sysctls, kernel).drift, [item]);
     assert.equal(kernel.read(path), "1");
-    assert.deepEqual(sysctls.inspect(kernel), []);
+    assert.deepEqual(sysctls.inspect(partialKernel({ sysctls: kernel })), []);
   });
 
   it("HostSysctls names, once, what of connection tracking this kernel does not have", () => {
-    const told: string[] = [];
     const host = new HostSysctls({ ipForwarding: true, ipv6Support: true });
     kernel.missing.add("net/netfilter/nf_conntrack_sctp_timeout_established");
     for (let i = 0; i < 2; i++) {
-      assert.deepEqual(
-        host.apply(kernel, (message) => told.push(message)),
-        { failures: [], drift: [] },
-      );
+      assert.deepEqual(run(host, kernel), { failures: [], drift: [] });
       host.queueResync();
     }
-    assert.equal(told.length, 1);
-    assert.match(told[0] ?? "", /SCTP/);
-    new HostSysctls({ ipForwarding: true, ipv6Support: true }).apply(new FakeSysctls(), (message) =>
-      told.push(message),
-    );
-    assert.equal(told.length, 1, "nothing where all is there");
+    assert.equal(warnings.length, 1);
+    assert.match(warnings[0] ?? "", /SCTP/);
+    run(new HostSysctls({ ipForwarding: true, ipv6Support: true }), new FakeSysctls());
+    assert.equal(warnings.length, 1, "nothing where all is there");
   });
 
   it("HostSysctls lets interfaces with an announced default route hear routers on, and says so", () => {
-    const told: string[] = [];
     const host = new HostSysctls({ ipForwarding: true, ipv6Support: true });
     const link = (index: number, name: string) => ({ index, name }) as Link;
     const links = () => [link(1, "up0"), link(2, "up1"), link(3, "lan0"), link(4, "managed0")];
@@ -193,35 +204,35 @@ describe("endpoint settings and status", () => {
     ];
     const path = (name: string) => `net/ipv6/conf/${name}/accept_ra`;
     for (const name of ["up0", "up1", "lan0"]) kernel.write(path(name), "1");
-    const keep = (routes: () => Route[]): void =>
-      host.keepAnnouncedRoutes(kernel, { links, routes }, (message) => told.push(message));
+    const keep = (routes: () => Route[]): void => {
+      host.queueResync();
+      run(host, kernel, Object.assign(new FakeRoutes(), { links, routes }));
+    };
     keep(() => announced);
     assert.deepEqual(
       ["up0", "up1", "lan0", "managed0"].map((name) => kernel.read(path(name))),
       ["2", "2", "1", "0"],
     );
-    assert.equal(told.length, 2);
+    assert.equal(warnings.length, 2);
     for (let i = 0; i < 2; i++)
       keep(() => {
         throw new Error("EBUSY");
       });
-    assert.equal(told.length, 3);
-    host.apply(kernel, () => undefined);
-    keep(() => assert.fail("asked though nothing is due"));
+    assert.equal(warnings.length, 3);
+    run(host, kernel, Object.assign(new FakeRoutes(), { routes: () => assert.fail("listed though nothing is due") }));
+    assert.equal(warnings.length, 3);
   });
 
   it("HostSysctls turns forwarding on, tells once what it cannot set, and restores what somebody changed", () => {
-    const told: string[] = [];
-    const tell = (message: string): void => void told.push(message);
     const host = new HostSysctls({ ipForwarding: true, ipv6Support: true });
-    assert.deepEqual(host.apply(kernel, tell), { failures: [], drift: [] });
+    assert.deepEqual(run(host, kernel), { failures: [], drift: [] });
     assert.ok(kernel.writes.includes("net/ipv4/ip_forward=1"));
     assert.ok(kernel.writes.includes("net/ipv6/conf/all/forwarding=1"));
     kernel.write("net/ipv4/ip_forward", "0");
-    assert.deepEqual(host.apply(kernel, tell).drift, []);
+    assert.deepEqual(run(host, kernel).drift, []);
     host.queueResync();
     assert.deepEqual(
-      host.apply(kernel, tell).drift.map(({ name }) => name),
+      run(host, kernel).drift.map(({ name }) => name),
       ["net/ipv4/ip_forward"],
     );
     assert.equal(kernel.read("net/ipv4/ip_forward"), "1");
@@ -229,29 +240,32 @@ describe("endpoint settings and status", () => {
     other.failing = "ip_forward";
     const refused = new HostSysctls({ ipForwarding: true, ipv6Support: false });
     for (let i = 0; i < 2; i++) {
-      refused.apply(other, tell);
+      run(refused, other);
       refused.queueResync();
     }
-    assert.equal(told.length, 1);
+    assert.equal(warnings.length, 1);
     other.failing = undefined;
     other.write("net/ipv4/ip_forward", "0");
     other.failing = "ip_forward";
-    refused.apply(other, tell);
-    assert.match(refused.inspect(other)[0]?.detail ?? "", /^0 in place of 1, and cannot be set: \S/);
+    run(refused, other);
+    assert.match(
+      refused.inspect(partialKernel({ sysctls: other }))[0]?.detail ?? "",
+      /^0 in place of 1, and cannot be set: \S/,
+    );
     other.failing = undefined;
     assert.deepEqual(
-      refused.inspect(other).map(({ detail }) => /cannot be set/.test(detail)),
+      refused.inspect(partialKernel({ sysctls: other })).map(({ detail }) => /cannot be set/.test(detail)),
       [true],
     );
     refused.queueResync();
-    refused.apply(other, tell);
+    run(refused, other);
     other.write("net/ipv4/ip_forward", "0");
     assert.deepEqual(
-      refused.inspect(other).map(({ detail }) => detail),
+      refused.inspect(partialKernel({ sysctls: other })).map(({ detail }) => detail),
       ["0 in place of 1"],
     );
     const off = new FakeSysctls();
-    new HostSysctls({ ipForwarding: false, ipv6Support: true }).apply(off, tell);
+    run(new HostSysctls({ ipForwarding: false, ipv6Support: true }), off);
     assert.deepEqual(off.writes, ["net/netfilter/nf_conntrack_acct=1"]);
   });
 });

@@ -3,11 +3,13 @@ import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, describe, it } from "node:test";
 import { tempDirectory } from "@bulrush/testkit";
+import type { LocalWorkload } from "../../core/workload-endpoints.ts";
 import { hostFiles } from "../../kernel/host-files.ts";
+import { runApply } from "../../testing/apply.ts";
 import { FakeFiles } from "../../testing/fake-files.ts";
 import { FakeHost } from "../../testing/fake-host.ts";
 import { IN_SYNC, workload, workloadRemove } from "../../testing/messages.ts";
-import { StatusFiles, statusFileName } from "./status-files.ts";
+import { StatusFiles } from "./status-files.ts";
 
 const FIELDS = { mac: "ee:00:00:00:00:01", ipv4_nets: ["10.65.0.2/32"], ipv6_nets: ["fd65::2/128"] } as const;
 const { endpoint, id } = workload("a", FIELDS);
@@ -16,56 +18,63 @@ const PATH = "/var/run/calico/endpoint-status/k8s default%2Fa eth0";
 const TEXT =
   '{"ifaceName":"calia","mac":"ee:00:00:00:00:01","ipv4Nets":["10.65.0.2/32"],"ipv6Nets":["fd65::2/128"],"bgpPeerName":""}';
 
-describe("statusFileName()", () => {
+describe("status file names", () => {
   const NAMES = [
     [{ orchestrator: "k8s", workload: "default/pod1", endpoint: "eth0" }, "k8s default%2Fpod1 eth0"],
     [{ orchestrator: "k 8", workload: "a%b;c,d?e", endpoint: "é" }, "k%208 a%25b%3Bc%2Cd%3Fe %C3%A9"],
     [{ orchestrator: "o", workload: "$&+=:@-_.~", endpoint: "!*'()" }, "o $&+=:@-_.~ %21%2A%27%28%29"],
   ] as const;
-  for (const [parts, name] of NAMES) it(`gives "${name}"`, () => assert.equal(statusFileName(parts), name));
+  for (const [parts, name] of NAMES)
+    it(`gives "${name}"`, () => {
+      const files = new FakeFiles();
+      runApply({ files }, (context) => new StatusFiles("/run").apply(context, [{ id: parts, endpoint }]));
+      assert.deepEqual(files.list("/run/endpoint-status"), [name]);
+    });
 });
 
 describe("StatusFiles", () => {
   let files: FakeFiles;
   let status: StatusFiles;
+  const apply = (up: LocalWorkload[], nowMs: number) =>
+    runApply({ files }, (context) => status.apply(context, up), nowMs);
   beforeEach(() => {
     files = new FakeFiles();
     status = new StatusFiles("/var/run/calico/");
   });
 
   it("writes a file for each endpoint that is up, once, and again when it is another", () => {
-    assert.deepEqual(status.apply(files, [A], 0), { failures: [], againAtMs: 10_000 });
+    assert.deepEqual(apply([A], 0).requeueAtMs, 10_000);
     assert.deepEqual([...files.texts], [[PATH, TEXT]]);
-    status.apply(files, [{ id, endpoint: { ...endpoint, tiers: [] } }], 1);
+    apply([{ id, endpoint: { ...endpoint, tiers: [] } }], 1);
     assert.equal(files.writes.length, 1);
-    status.apply(files, [{ id, endpoint: { ...endpoint, local_bgp_peer: { bgp_peer_name: "p" } } }], 2);
+    apply([{ id, endpoint: { ...endpoint, local_bgp_peer: { bgp_peer_name: "p" } } }], 2);
     assert.equal(files.texts.get(PATH), TEXT.replace('"bgpPeerName":""', '"bgpPeerName":"p"'));
   });
 
   it("removes the file of an endpoint that is up no more", () => {
-    status.apply(files, [A], 0);
-    status.apply(files, [], 1);
+    apply([A], 0);
+    apply([], 1);
     assert.deepEqual([...files.texts], []);
   });
 
   it("removes unknown files at the start, and leaves those that are right", () => {
     files.write(PATH, TEXT);
     files.write("/var/run/calico/endpoint-status/k8s default%2Fgone eth0", "{}");
-    status.apply(files, [A], 0);
+    apply([A], 0);
     assert.deepEqual([...files.texts], [[PATH, TEXT]]);
     assert.equal(files.writes.length, 2);
   });
 
   it("looks at the directory every 10 s, and puts it right", () => {
-    status.apply(files, [A], 0);
+    apply([A], 0);
     files.texts.set(PATH, "something else");
     files.write(`${PATH}2`, "");
-    status.apply(files, [A], 9999);
+    apply([A], 9999);
     assert.equal(files.texts.get(PATH), "something else");
-    assert.equal(status.apply(files, [A], 10_000).againAtMs, 20_000);
+    assert.equal(apply([A], 10_000).requeueAtMs, 20_000);
     assert.deepEqual([...files.texts], [[PATH, TEXT]]);
     files.remove(PATH);
-    status.apply(files, [A], 20_000);
+    apply([A], 20_000);
     assert.equal(files.texts.get(PATH), TEXT);
   });
 
@@ -74,14 +83,14 @@ describe("StatusFiles", () => {
     const pauses: number[] = [];
     let nowMs = 0;
     for (let i = 0; i < 9; i++) {
-      const { againAtMs = 0, failures } = status.apply(files, [A], nowMs);
-      assert.match(failures[0] ?? "", /endpoint-status: no space left/);
-      pauses.push(againAtMs - nowMs);
-      nowMs = againAtMs;
+      const { requeueAtMs = 0, logs } = apply([A], nowMs);
+      assert.deepEqual(logs, i === 0 ? ["Failed to update endpoint status files"] : []);
+      pauses.push(requeueAtMs - nowMs);
+      nowMs = requeueAtMs;
     }
     assert.deepEqual(pauses, [50, 100, 200, 400, 800, 1600, 3200, 5000, 5000]);
     files.isFull = false;
-    assert.deepEqual(status.apply(files, [A], nowMs), { failures: [], againAtMs: nowMs + 10_000 });
+    assert.deepEqual(apply([A], nowMs).requeueAtMs, nowMs + 10_000);
     assert.equal(files.texts.get(PATH), TEXT);
   });
 
@@ -92,14 +101,14 @@ describe("StatusFiles", () => {
     files.write(`${directory}/k8s stale`, "{}");
     files.refused = "long";
     const long = { endpoint, id: { ...id, workload: `default/long${"x".repeat(240)}` } };
-    const { failures } = status.apply(files, [long, A, other], 0);
-    assert.equal(failures.length, 2);
+    const { logs } = apply([long, A, other], 0);
+    assert.equal(logs.length, 1);
     assert.deepEqual([...files.texts.keys()].sort(), [
       PATH,
       `${directory}/k8s default%2Fz eth0`,
       `${directory}/k8s long`,
     ]);
-    status.apply(files, [long, A], 50);
+    apply([long, A], 50);
     assert.deepEqual([...files.texts.keys()].sort(), [PATH, `${directory}/k8s long`]);
   });
 

@@ -1,7 +1,8 @@
 import { messageOf } from "@bulrush/base";
 import type { WorkloadEndpointID } from "@bulrush/proto";
+import type { ApplyContext } from "../../core/reconciler.ts";
+import type { LocalWorkload } from "../../core/workload-endpoints.ts";
 import type { HostFiles } from "../../kernel/host-files.ts";
-import type { LocalWorkload } from "../workload-endpoints.ts";
 
 /** The directory of the endpoint status files for a value of EndpointStatusPathPrefix. */
 export function statusDirectory(prefix: string): string {
@@ -12,14 +13,8 @@ export function statusDirectory(prefix: string): string {
 const CHECK_MS = 10_000;
 const RETRY = { firstMs: 50, mostMs: 5000 } as const;
 
-export interface StatusFilesResult {
-  readonly failures: readonly string[];
-  /** When to call again although nothing changed. */
-  readonly againAtMs: number | undefined;
-}
-
 /** Which file says that the endpoint is up: "k8s default%2Fpod1 eth0". */
-export function statusFileName({ endpoint, orchestrator, workload }: WorkloadEndpointID): string {
+function statusFileName({ endpoint, orchestrator, workload }: WorkloadEndpointID): string {
   return [orchestrator, workload, endpoint].map(escaped).join(" ");
 }
 
@@ -32,6 +27,7 @@ export function statusFileName({ endpoint, orchestrator, workload }: WorkloadEnd
 export class StatusFiles {
   readonly #directory: string;
   readonly #written = new Map<string, { readonly endpoint: unknown; readonly text: string }>();
+  #lastErrors = new Set<string>();
   #nextCheckMs = 0;
   #retryMs: number = RETRY.firstMs;
 
@@ -44,15 +40,17 @@ export class StatusFiles {
    * To be called once the dataplane is in sync, with the endpoints that are up. One file that cannot be written, or removed,
    * keeps no other from it. Never throws.
    */
-  apply(files: HostFiles, up: Iterable<LocalWorkload>, nowMs: number): StatusFilesResult {
+  apply(context: ApplyContext, up: Iterable<LocalWorkload>): void {
+    const { files } = context.kernel;
+    const { nowMs } = context;
     const wanted = new Map<string, LocalWorkload>();
     for (const workload of up) wanted.set(statusFileName(workload.id), workload);
-    const failures: string[] = [];
+    const errors = new Set<string>();
     const attempt = (step: () => void): void => {
       try {
         step();
       } catch (error) {
-        failures.push(`Write endpoint status in ${this.#directory}: ${messageOf(error)}`);
+        errors.add(messageOf(error));
       }
     };
     if (nowMs >= this.#nextCheckMs) attempt(() => this.#check(files, wanted, attempt));
@@ -71,16 +69,21 @@ export class StatusFiles {
         this.#written.set(name, { endpoint, text });
       });
     }
-    if (failures.length > 0) {
+    // These are not apply failures: a missing file delays only its own pod, and has its own retry schedule.
+    const newErrors = [...errors].filter((error) => !this.#lastErrors.has(error)).slice(0, 10);
+    if (newErrors.length > 0)
+      context.log("warn", "Failed to update endpoint status files", { directory: this.#directory, errors: newErrors });
+    this.#lastErrors = errors;
+    if (errors.size > 0) {
       // What was done is not known: all is compared with what is there at the next call.
       this.#nextCheckMs = nowMs;
-      const againAtMs = nowMs + this.#retryMs;
+      context.requeueAt(nowMs + this.#retryMs);
       this.#retryMs = Math.min(RETRY.mostMs, this.#retryMs * 2);
-      return { failures, againAtMs };
+      return;
     }
     this.#retryMs = RETRY.firstMs;
     if (nowMs >= this.#nextCheckMs) this.#nextCheckMs = nowMs + CHECK_MS;
-    return { failures, againAtMs: this.#nextCheckMs };
+    context.requeueAt(this.#nextCheckMs);
   }
 
   /** Compares with the directory: what is not wanted goes, what is not as wanted will be written. */

@@ -1,35 +1,16 @@
-import { type CancelTimer, type Clock, messageOf } from "@bulrush/base";
+import { type CancelTimer, messageOf } from "@bulrush/base";
 import type { LogMonitor, LogPacket } from "@bulrush/netlink";
-import type { Kernel } from "../../kernel/kernel.ts";
-import type { Interfaces } from "../../kernel/interfaces.ts";
-import { addressesOf, type WorkloadEndpoints } from "../workload-endpoints.ts";
-import { FLOW_LOG_GROUPS, type FlowSource, parseFlowPrefix } from "../policy/render/flow-prefix.ts";
-import type { FlowBatch, FlowRecord } from "../../api/flow-record.ts";
+import type { FlowBatch, FlowRecord, FlowSource } from "../../api/flow-record.ts";
+import type { Host, Reconciler } from "../../core/reconciler.ts";
+import { addressesOf } from "../../core/workload-endpoints.ts";
+import { FLOW_LOG_GROUPS, parseFlowPrefix } from "../policy/render/flow-prefix.ts";
+import { protocolLiteral } from "../policy/render/rule/protocol.ts";
 
 /** Packets of one flow and rule within this time are one record. */
 const SPAN_MS = 1000;
 /** Flows of one span; packets of more are counted as lost. */
 const MAX_FLOWS = 1000;
 const RETRY_MS = 10_000;
-
-/** IANA numbers of the protocols that policies name. */
-const PROTOCOLS: ReadonlyMap<number, string> = new Map([
-  [1, "icmp"],
-  [6, "tcp"],
-  [17, "udp"],
-  [58, "icmpv6"],
-  [132, "sctp"],
-  [136, "udplite"],
-]);
-
-export interface FlowLogOptions {
-  readonly kernel: Pick<Kernel, "openLogMonitor">;
-  readonly clock: Clock;
-  readonly interfaces: Interfaces;
-  readonly endpoints: WorkloadEndpoints;
-  readonly onFlows: (batch: FlowBatch) => void;
-  readonly onWarning: (message: string, fields: Readonly<Record<string, unknown>>) => void;
-}
 
 /**
  * Makes records of flows out of the packets that our rules hand up.
@@ -39,24 +20,26 @@ export interface FlowLogOptions {
  * Groups that another program holds are asked for again every 10 s.
  * Invariant: `#flows` is not empty, or `#lost` not 0, exactly while the flush timer is set.
  */
-export class FlowLog {
-  readonly #options: FlowLogOptions;
+export class FlowLog implements Reconciler {
+  readonly #host: Host;
+  readonly #onFlows: (batch: FlowBatch) => void;
   #monitor: LogMonitor | undefined;
   #retry: CancelTimer | undefined;
   #flush: CancelTimer | undefined;
-  #stopped = false;
   readonly #flows = new Map<string, { record: FlowRecord; packets: number }>();
   #lost = 0;
   #warned = false;
 
-  constructor(options: FlowLogOptions) {
-    this.#options = options;
+  constructor(host: Host, onFlows: (batch: FlowBatch) => void) {
+    this.#onFlows = onFlows;
+    this.#host = host;
   }
 
   start(): void {
+    if (!this.#host.config.flowLog) return;
     this.#retry = undefined;
     try {
-      this.#monitor = this.#options.kernel.openLogMonitor({
+      this.#monitor = this.#host.kernel.openLogMonitor({
         groups: Object.values(FLOW_LOG_GROUPS),
         onPackets: (packets) => {
           for (const packet of packets) this.#take(packet);
@@ -71,7 +54,6 @@ export class FlowLog {
   }
 
   async stop(): Promise<void> {
-    this.#stopped = true;
     this.#retry?.();
     this.#flush?.();
     await this.#monitor?.close();
@@ -79,12 +61,12 @@ export class FlowLog {
 
   #fail(error: unknown): void {
     this.#monitor = undefined;
-    if (this.#stopped) return;
+    if (this.#host.signal.aborted) return;
     // The same failure every ten seconds is said once.
     if (!this.#warned)
-      this.#options.onWarning("Take the packet log, will try again every 10 s", { error: messageOf(error) });
+      this.#host.log("warn", "Take the packet log, will try again every 10 s", { error: messageOf(error) });
     this.#warned = true;
-    this.#retry = this.#options.clock.after(RETRY_MS, () => this.start());
+    this.#retry = this.#host.clock.after(RETRY_MS, () => this.start());
   }
 
   #take(packet: LogPacket): void {
@@ -113,18 +95,18 @@ export class FlowLog {
   }
 
   #arm(): void {
-    this.#flush ??= this.#options.clock.after(SPAN_MS, () => {
+    this.#flush ??= this.#host.clock.after(SPAN_MS, () => {
       this.#flush = undefined;
       const flows = [...this.#flows.values()].map(({ packets, record }) => ({ ...record, packets }));
       const lost = this.#lost;
       this.#flows.clear();
       this.#lost = 0;
-      this.#options.onFlows({ flows, lost });
+      this.#onFlows({ flows, lost });
     });
   }
 
   #record(packet: LogPacket, source: FlowSource): FlowRecord {
-    const { clock, endpoints, interfaces } = this.#options;
+    const { clock, endpoints, interfaces } = this.#host;
     // What comes to an endpoint goes out by its interface, and what leaves it came in by it.
     const device = source.direction === "ingress" ? packet.outDevice : packet.inDevice;
     // A host endpoint's packets have the one device of their hook.
@@ -142,7 +124,7 @@ export class FlowLog {
       interfaceName: name,
       source: packet.source,
       destination: packet.destination,
-      protocol: PROTOCOLS.get(packet.protocol) ?? String(packet.protocol),
+      protocol: String(protocolLiteral({ number: packet.protocol })),
       ...(packet.sourcePort === undefined ? {} : { sourcePort: packet.sourcePort }),
       ...(packet.destinationPort === undefined ? {} : { destinationPort: packet.destinationPort }),
       ...(packet.icmp === undefined ? {} : { icmp: packet.icmp }),

@@ -1,25 +1,25 @@
-import { NftError, Transaction, type NftConnection, type TableRef } from "@bulrush/nftables";
+import type { NftConnection } from "@bulrush/nftables";
+import type { Log } from "../../api/handle.ts";
 import type { DataplaneConfig } from "../../config/dataplane-config.ts";
 import type { Kernel } from "../../kernel/kernel.ts";
+import { probe } from "../../kernel/nftables/probe.ts";
 
 /** The first kernel that deletes flows out of a flow table when conntrack is asked to. */
 const FIRST_WITH_DELETION = { major: 6, minor: 4 } as const;
 
-const PROBE: TableRef = { family: "ip", name: "calico-probe" };
-
 /**
- * The settings without flow offload where this kernel cannot do it right; `onWarning` says why. Flows of an address that a
+ * The settings without flow offload where this kernel cannot do it right, with a warning. Flows of an address that a
  * workload has given up must be deleted before the next one gets it, and before Linux 6.4 those in a flow table are not.
  */
 export function withSupportedOffload(
   config: DataplaneConfig,
   kernel: Pick<Kernel, "nft" | "sysctls">,
-  onWarning: (message: string, fields: Readonly<Record<string, unknown>>) => void,
+  log: Log,
 ): DataplaneConfig {
   if (!config.flowOffload) return config;
   const why = whyNot(kernel);
   if (why === undefined) return config;
-  onWarning(`Flow offload stays off: ${why}`, { setting: "NFTablesFlowTableOffload" });
+  log("warn", `Flow offload stays off: ${why}`, { setting: "NFTablesFlowTableOffload" });
   return { ...config, flowOffload: false };
 }
 
@@ -35,19 +35,12 @@ function deletesOffloaded(release: string): boolean {
   return Number(major) > wantedMajor || (Number(major) === wantedMajor && Number(minor) >= wantedMinor);
 }
 
-/** Asks in a transaction that fails whatever the answer: nothing is written. */
 function hasFlowtables(nft: NftConnection): boolean {
-  const transaction = new Transaction()
-    .addTable(PROBE)
-    .addFlowtable(PROBE, { name: "f", devices: [] })
-    .addChain(PROBE, "c")
-    .addRule(PROBE, "c", { statements: [{ kind: "flow-offload", flowtable: "f" }] })
-    .deleteChain(PROBE, "none");
-  try {
-    nft.run(transaction);
-  } catch (error) {
-    if (!(error instanceof NftError) || error.failures.length === 0) throw error;
-    return error.failures.every(({ index }) => index === transaction.operations.length - 1);
-  }
-  return false;
+  const supported = probe(nft, "ip", (transaction, table) =>
+    transaction
+      .addFlowtable(table, { name: "f", devices: [] })
+      .addChain(table, "c")
+      .addRule(table, "c", { statements: [{ kind: "flow-offload", flowtable: "f" }] }),
+  );
+  return supported === true;
 }

@@ -1,31 +1,16 @@
-import { assert, messageOf } from "@bulrush/base";
+import { assert } from "@bulrush/base";
+import type { Family } from "@bulrush/ip";
 import { failedWith, type FlowtableReadback, type NftConnection, type TableRef, Transaction } from "@bulrush/nftables";
-import type { DataplaneConfig } from "../../config/dataplane-config.ts";
-import type { DesiredTables } from "../../kernel/nftables/tables.ts";
 import type { DriftItem } from "../../api/drift-report.ts";
-import { type DeviceResult, type DeviceWork, NO_DEVICE_WORK, type NftWriter } from "../reconciler.ts";
-import type { Kernel, RouteAccess } from "../../kernel/kernel.ts";
-import type { HostEndpointsManager } from "../policy/managers/host-endpoints-manager.ts";
-import type { Interfaces } from "../../kernel/interfaces.ts";
-import type { WorkloadEndpoints } from "../workload-endpoints.ts";
+import type { ApplyContext, Host, Reconciler } from "../../core/reconciler.ts";
+import { isWorkloadInterface, tunnelDevices } from "../../kernel/interface-names.ts";
+import type { Kernel } from "../../kernel/kernel.ts";
+import type { PolicyReconciler } from "../policy/policy-reconciler.ts";
 import { flowTable } from "../policy/render/flow-offload.ts";
-import type { Family } from "../policy/render/statements.ts";
-import { isWorkloadInterface } from "../routes/route-ownership.ts";
-import { IPIP_DEVICE } from "../overlay/ipip-device.ts";
-import type { DataplaneStatus } from "../../api/status.ts";
-import { VXLAN_DEVICE } from "../overlay/vxlan-device.ts";
 
 /** A device that the kernel says it does not have, though we know it: asked for again so often, so much later. */
 const MAX_TRIES = 5;
 const RETRY_MS = 5000;
-
-export interface FlowtableDevicesInputs {
-  readonly config: DataplaneConfig;
-  readonly tables: DesiredTables;
-  readonly endpoints: WorkloadEndpoints;
-  readonly interfaces: Interfaces;
-  readonly hostEndpoints: HostEndpointsManager;
-}
 
 /**
  * The devices at which packets of offloaded flows are picked up: interfaces of active workloads, tunnels, and the host's own
@@ -34,72 +19,70 @@ export interface FlowtableDevicesInputs {
  *
  * Invariant: `#missing` counts the tries of each wanted device that the kernel said it does not have.
  */
-export class FlowtableDevices implements DeviceWork {
-  readonly #inputs: FlowtableDevicesInputs;
+export class FlowtableDevices implements Reconciler {
+  readonly #host: Host;
+  readonly #policy: PolicyReconciler;
   readonly #missing = new Map<string, number>();
   #retryAtMs: number | undefined;
   #isDirty = true;
   #devices = 0;
 
-  constructor(inputs: FlowtableDevicesInputs) {
-    this.#inputs = inputs;
+  constructor(host: Host, policy: PolicyReconciler) {
+    this.#policy = policy;
+    this.#host = host;
     const touch = (): void => {
       this.#isDirty = true;
     };
-    inputs.endpoints.onInterfaceChange.add(touch);
-    inputs.hostEndpoints.onMatchChange.add(touch);
-    inputs.interfaces.onChange.add((name) => {
+    host.endpoints.onInterfaceChange.add(touch);
+    policy.managers.hostEndpoints.onMatchChange.add(touch);
+    host.interfaces.onChange.add((name) => {
       this.#missing.delete(name);
       touch();
     });
   }
 
-  counts(): DataplaneStatus["counters"]["flowtableDevices"] {
-    return { present: this.#devices, missing: this.#missing.size };
-  }
-
-  /** They are looked at with each apply. */
-  queueResync(): void {}
-
-  apply(_access: RouteAccess, nowMs: number, { nft }: Kernel, write: NftWriter): DeviceResult {
-    if (!this.#inputs.config.flowOffload) return NO_DEVICE_WORK;
+  apply(context: ApplyContext): void {
+    if (!this.#host.config.flowOffload) return;
+    const { kernel, nowMs } = context;
     const wasAsked = this.#isDirty;
     const isRetry = this.#retryAtMs !== undefined && nowMs >= this.#retryAtMs;
     if (isRetry) this.#retryAtMs = undefined;
     const wanted = this.#wanted(isRetry);
-    const { interfaces } = this.#inputs;
+    const { interfaces } = this.#host;
     for (const name of this.#missing.keys()) if (interfaces.get(name)?.up !== true) this.#missing.delete(name);
     try {
-      const changes = this.#changes(wanted, nft);
-      const writes = this.#bring(changes, write);
+      const changes = this.#changes(wanted, kernel.nft);
+      this.#bring(changes);
       this.#isDirty = false;
       if (this.#missing.size > 0 && [...this.#missing.values()].some((tries) => tries < MAX_TRIES))
         this.#retryAtMs ??= nowMs + RETRY_MS;
-      const repaired = wasAsked || isRetry ? [] : changes.flatMap((change) => driftOf(this.#withoutMissing(change)));
-      return { writes, drift: repaired.length, repaired, failures: [], againAtMs: this.#retryAtMs };
+      if (!wasAsked && !isRetry) context.repaired(changes.flatMap((change) => driftOf(this.#withoutMissing(change))));
     } catch (error) {
       this.#isDirty = true;
-      return { ...NO_DEVICE_WORK, failures: [`Set devices of flow tables: ${messageOf(error)}`] };
+      context.fail("update flowtable devices", error);
     }
+    context.requeueAt(this.#retryAtMs);
+    context.counters.flowtableDevices = { present: this.#devices, missing: this.#missing.size };
   }
 
   /** A flow table that is gone is its ruleset's. */
-  inspect(_access: RouteAccess, { nft }: Kernel): readonly DriftItem[] {
-    if (!this.#inputs.config.flowOffload || this.#isDirty) return [];
+  inspect({ nft }: Kernel): readonly DriftItem[] {
+    if (!this.#host.config.flowOffload || this.#isDirty) return [];
     return this.#changes(this.#wanted(false), nft).flatMap(driftOf);
   }
 
   #changes(wanted: ReadonlySet<string>, nft: NftConnection): Change[] {
-    return [...this.#inputs.tables].flatMap(([family, table]) => {
+    return [...this.#policy.managers.tables].flatMap(([family, table]) => {
       const present = nft.flowtables(table.family, table.name).find(({ name }) => name === flowTable(family).name);
       return present === undefined ? [] : [changeOf(family, table, present, wanted)];
     });
   }
 
-  #bring(changes: readonly Change[], write: NftWriter): number {
+  #bring(changes: readonly Change[]): void {
+    const write = (transaction: Transaction): void => this.#policy.programmer.runAside(transaction);
     this.#devices = changes.reduce((sum, { present }) => sum + present.length, 0);
     const open = changes.filter(({ added, removed }) => added.length + removed.length > 0);
-    if (open.length === 0) return 0;
+    if (open.length === 0) return;
     const transaction = new Transaction();
     for (const { added, flowtable, removed, table } of open) {
       transaction.deleteFlowtableDevices(table, { name: flowtable, devices: removed });
@@ -120,7 +103,6 @@ export class FlowtableDevices implements DeviceWork {
       for (const device of gone) this.#missing.set(device, (this.#missing.get(device) ?? 0) + 1);
       this.#book(open, gone);
     }
-    return open.reduce((sum, { added, removed }) => sum + added.length + removed.length, 0);
   }
 
   #book(done: readonly Change[], gone: ReadonlySet<string>): void {
@@ -138,15 +120,11 @@ export class FlowtableDevices implements DeviceWork {
 
   /** Those that the kernel did not have last time are left out, but for a retry. */
   #wanted(isRetry: boolean): Set<string> {
-    const { config, endpoints, hostEndpoints, interfaces } = this.#inputs;
-    const tunnels = new Set<string>([
-      ...Object.values(VXLAN_DEVICE),
-      IPIP_DEVICE,
-      ...([4, 6] as const).filter((family) => config.wireguard[family]).map((family) => config.wireguardDevice[family]),
-    ]);
+    const { config, endpoints, interfaces } = this.#host;
+    const tunnels = tunnelDevices(config);
     const wanted = new Set<string>();
     for (const { name, up } of interfaces.all()) {
-      if (!up || hostEndpoints.hasUntrackedPolicy(name)) continue;
+      if (!up || this.#policy.managers.hostEndpoints.hasUntrackedPolicy(name)) continue;
       const tries = this.#missing.get(name) ?? 0;
       if (tries >= MAX_TRIES || (tries > 0 && !isRetry)) continue;
       if (isWorkloadInterface(name, config.interfacePrefixes)) {

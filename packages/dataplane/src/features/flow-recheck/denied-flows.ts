@@ -1,13 +1,10 @@
-import { CidrTrie, parseAddress, parseCidr } from "@bulrush/ip";
+import { CidrTrie, type Family, parseAddress, parseCidr } from "@bulrush/ip";
 import type { Flow } from "@bulrush/netlink";
 import type { TableState } from "@bulrush/nftables";
-import type { FlowAccess, RouteAccess } from "../../kernel/kernel.ts";
 import type { Interfaces } from "../../kernel/interfaces.ts";
-import { layered } from "../policy/render/layer.ts";
-import { HOOK_CHAIN } from "../policy/render/hook-chain.ts";
-import type { Family } from "../policy/render/statements.ts";
-import { PacketJudge } from "./packet-evaluator.ts";
-import type { JudgedPacket } from "./judged-packet.ts";
+import type { FlowAccess, RouteAccess } from "../../kernel/kernel.ts";
+import { HOOK_CHAIN, layered } from "../policy/render/layer.ts";
+import { type JudgedPacket, PacketJudge } from "./packet-evaluator.ts";
 
 /** enum ip_conntrack_status: IPS_EXPECTED, of a flow that another one has announced. */
 const EXPECTED = 1;

@@ -1,18 +1,8 @@
-import { type NftConnection, type NftOperation, type SetShape, type TableRef, Transaction } from "@bulrush/nftables";
+import type { Family } from "@bulrush/ip";
 import type { Flow } from "@bulrush/netlink";
+import { type NftConnection, type NftOperation, type SetShape, type TableRef, Transaction } from "@bulrush/nftables";
 import { protocolLiteral } from "../policy/render/rule/protocol.ts";
-import {
-  address,
-  addressKey,
-  COUNTER,
-  DROP,
-  equals,
-  type Family,
-  inSet,
-  meta,
-  port,
-  verdict,
-} from "../policy/render/statements.ts";
+import { address, addressKey, COUNTER, DROP, equals, inSet, meta, port, verdict } from "../policy/render/statements.ts";
 
 /**
  * So long after its end a flow's packets are refused: what is on its way, and several resends of what has no answer. Not

@@ -1,126 +1,106 @@
-import { type Clock, messageOf } from "@bulrush/base";
 import type { NftOperation } from "@bulrush/nftables";
-import type { DesiredTables } from "../../kernel/nftables/tables.ts";
+import type { ApplyContext, Host, Reconciler } from "../../core/reconciler.ts";
+import { isWorkloadInterface, tunnelDevices } from "../../kernel/interface-names.ts";
 import { ReadBackPacer } from "../../kernel/read-back-pacer.ts";
-import type { Kernel } from "../../kernel/kernel.ts";
-import type { Interfaces } from "../../kernel/interfaces.ts";
+import type { RulesetManagers } from "../policy/managers/ruleset-managers.ts";
 import { deleteFlows, findDeniedFlows, judgeOfFlows, type RecheckInputs } from "./denied-flows.ts";
 import { EndedFlows } from "./ended-flows.ts";
 
-/** The first, and three more. */
 const MAX_TRIES = 4;
 
-export interface FlowRecheckOptions {
-  readonly kernel: Pick<Kernel, "conntrack" | "nft" | "routes">;
-  readonly clock: Clock;
-  readonly interfaces: Interfaces;
-  readonly tables: DesiredTables;
-  /** See `RecheckInputs`. */
-  readonly isUplink: (interfaceName: string) => boolean;
-  readonly isWorkload: (interfaceName: string) => boolean;
-  /** Another number after each write of rules. */
-  readonly generation: () => number;
-  readonly onWarning: (message: string, fields: Readonly<Record<string, unknown>>) => void;
-  /** Asks for a call of `run` although nothing changes. */
-  readonly wakeIn: (delayMs: number) => void;
-}
-
 /**
- * When flows are judged again: after each write that put back what was missing, with pauses in proportion to what it
- * costs. That it is due is written with it, so whoever starts after a stop in between does it.
- * A kernel that does not list its flows is asked 4 times, and by the next start again. What policy denies is refused
- * first, then deleted: in the other order, a packet in between would make the flow anew.
+ * Ends the connections that were established while rules were missing and that policy denies. The write that restores
+ * the rules also records in the kernel that a recheck is due, so a restart does not lose it. Rechecks are paced in
+ * proportion to their cost.
  */
-export class FlowRecheck {
-  readonly #options: FlowRecheckOptions;
+export class FlowRecheck implements Reconciler {
+  readonly #host: Host;
+  readonly #ruleset: RulesetManagers;
   readonly #pacer = new ReadBackPacer();
   readonly #ended = new EndedFlows();
   #isAdopted = false;
   #isDue = false;
   #tries = 0;
-  /** The rules by which what is refused was judged. */
+  /** The number of nftables transactions when the blocked flows were last evaluated. */
   #generation = -1;
 
-  constructor(options: FlowRecheckOptions) {
-    this.#options = options;
+  constructor(host: Host, ruleset: RulesetManagers) {
+    this.#host = host;
+    this.#ruleset = ruleset;
   }
 
-  /** True while flows may live that policy denies. */
-  get isDue(): boolean {
+  get hasPendingWork(): boolean {
     return this.#isDue;
   }
 
-  /** The write at hand puts rules of ours in force which were not, or not all of them. Gives what belongs into it. */
-  note(): readonly NftOperation[] {
+  /** Schedules a recheck. Returns the operations that persist it, for the write that restores the rules. */
+  noteEnforcementGap(): readonly NftOperation[] {
     this.#isDue = true;
     this.#tries = 0;
     return this.#ended.remember();
   }
 
-  /** To be called when the rules are in force as the tables say. Gives failures in words. */
-  run(): readonly string[] {
-    const failures = this.#refuse();
-    const { clock, generation, wakeIn } = this.#options;
-    const isStale = this.#ended.isRefusing && this.#generation !== generation();
-    if (!this.#isDue && !isStale) return failures;
+  apply(context: ApplyContext): void {
+    const { clock, counters } = this.#host;
+    this.#writeBlocklist(context);
+    const isStale = this.#ended.isRefusing && this.#generation !== counters.nftTransactions;
+    if (!this.#isDue && !isStale) return;
     const startMs = clock.monotonicMs();
     const waitMs = this.#pacer.waitMs(startMs);
-    if (waitMs > 0) {
-      wakeIn(waitMs);
-      return failures;
-    }
-    this.#generation = generation();
-    try {
-      failures.push(...(this.#isDue ? this.#endDenied(startMs) : this.#forgive()));
-    } finally {
-      this.#pacer.done(startMs, clock.monotonicMs());
-    }
-    return failures;
+    if (waitMs > 0) return context.requeueAt(startMs + waitMs);
+    this.#generation = counters.nftTransactions;
+    if (this.#isDue) this.#endDenied(context);
+    else this.#unblockAllowed(context);
+    this.#pacer.done(startMs, clock.monotonicMs());
   }
 
-  #endDenied(startMs: number): readonly string[] {
-    const { kernel, onWarning } = this.#options;
-    const failures: string[] = [];
+  #endDenied(context: ApplyContext): void {
+    const { kernel, log, nowMs } = context;
     try {
       this.#isDue = false;
       const denied = findDeniedFlows(this.#inputs());
-      const refused = denied.flatMap(({ flow, isRefused }) => (isRefused ? [flow] : []));
-      const left = this.#ended.add(refused, startMs);
-      if (left > 0)
-        onWarning("Too many flows were ended to refuse all of their packets: some may start anew", { flows: left });
-      failures.push(...this.#refuse());
+      const blocked = denied.flatMap(({ flow, isRefused }) => (isRefused ? [flow] : []));
+      const overflow = this.#ended.add(blocked, nowMs);
+      if (overflow > 0) log("warn", "Too many denied flows to block them all; some may resume", { flows: overflow });
+      // Block first. Otherwise a packet could recreate the conntrack entry right after its deletion.
+      this.#writeBlocklist(context);
       const flows = deleteFlows(denied, kernel.conntrack);
-      if (flows > 0) onWarning("End flows that policy denies, since rules were missing for a while", { flows });
+      if (flows > 0) log("warn", "End flows that policy denies, since rules were missing for a while", { flows });
       this.#ended.forget();
-      return [...failures, ...this.#refuse()];
+      this.#writeBlocklist(context);
     } catch (error) {
-      this.#tries++;
-      this.#isDue = this.#tries < MAX_TRIES;
-      const end = this.#isDue ? "" : `; gave up after ${MAX_TRIES} tries, they live on`;
-      return [...failures, `End flows that policy denies: ${messageOf(error)}${end}`];
+      context.fail("end flows that policy denies", error);
+      this.#isDue = ++this.#tries < MAX_TRIES;
+      if (!this.#isDue) log("warn", "Gave up ending flows that policy denies; they stay open", { attempts: MAX_TRIES });
     }
   }
 
-  /** Rules have changed since something was refused: policy may allow it now, or its address be another's. */
-  #forgive(): readonly string[] {
+  /** After a rule change, policy may allow a blocked flow, or another pod may own its address. */
+  #unblockAllowed(context: ApplyContext): void {
     try {
-      const judge = judgeOfFlows(this.#inputs());
-      this.#ended.forgive((flow) => judge(flow) === "refused");
+      const evaluate = judgeOfFlows(this.#inputs());
+      this.#ended.forgive((flow) => evaluate(flow) === "refused");
+      this.#writeBlocklist(context);
     } catch (error) {
-      return [`Judge refused flows anew: ${messageOf(error)}`];
+      context.fail("reevaluate blocked flows", error);
     }
-    return this.#refuse();
   }
 
   #inputs(): RecheckInputs {
-    const { interfaces, isUplink, isWorkload, kernel, tables } = this.#options;
-    const states = new Map([...tables].map(([family, table]) => [family, table.state()]));
-    return { ...kernel, interfaces, isUplink, isWorkload, tables: states };
+    const { config, interfaces, kernel } = this.#host;
+    const { pods, tables } = this.#ruleset;
+    const tunnels = tunnelDevices(config);
+    return {
+      ...kernel,
+      interfaces,
+      isUplink: (name) => !pods.isPodInterface(name) && (config.mtuInterfacePattern.test(name) || tunnels.has(name)),
+      isWorkload: (name) => isWorkloadInterface(name, config.interfacePrefixes) || pods.isPodInterface(name),
+      tables: new Map([...tables].map(([family, table]) => [family, table.state()])),
+    };
   }
 
-  /** Brings the refusal of what was ended into the kernel, or out of it. */
-  #refuse(): string[] {
-    const { clock, kernel, wakeIn } = this.#options;
+  #writeBlocklist(context: ApplyContext): void {
+    const { clock, kernel } = this.#host;
     const now = { monotonicMs: clock.monotonicMs(), unixMs: clock.nowMs() };
     try {
       if (!this.#isAdopted) {
@@ -129,10 +109,9 @@ export class FlowRecheck {
       }
       this.#isAdopted = true;
       this.#ended.write(kernel.nft, now);
+      context.requeueAt(this.#ended.nextMs);
     } catch (error) {
-      return [`Refuse flows that were ended: ${messageOf(error)}`];
+      context.fail("block ended flows", error);
     }
-    if (this.#ended.nextMs !== undefined) wakeIn(this.#ended.nextMs - now.monotonicMs);
-    return [];
   }
 }

@@ -1,10 +1,9 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { ToDataplane } from "@bulrush/proto";
-import { renderRuleset } from "../policy/render-ruleset.ts";
 import { hostEndpoint, ipSet, policy, policyId, profile, rule, tier, workload } from "../../testing/messages.ts";
-import { type Judgement, PacketJudge } from "./packet-evaluator.ts";
-import type { JudgedPacket } from "./judged-packet.ts";
+import { renderRuleset } from "../policy/render-ruleset.ts";
+import { type JudgedPacket, type Judgement, PacketJudge } from "./packet-evaluator.ts";
 
 const P = policyId("np/default/p");
 const TCP = { name: "tcp" } as const;

@@ -1,8 +1,26 @@
-import { containsAddress, parseAddress, parseCidr } from "@bulrush/ip";
+import { unreachable } from "@bulrush/base";
+import { containsAddress, type Family, parseAddress, parseCidr } from "@bulrush/ip";
 import { CT_STATE, type Literal, type Operand, type Right, type Statement, type TableState } from "@bulrush/nftables";
 import { protocolLiteral } from "../policy/render/rule/protocol.ts";
-import type { JudgedPacket } from "./judged-packet.ts";
 import { SetContents } from "./set-contents.ts";
+
+/** What rules may ask of a packet that starts a flow. */
+export interface JudgedPacket {
+  readonly family: Family;
+  /** "" where the packet has none: it comes from this host, or is for it. */
+  readonly inInterface: string;
+  readonly outInterface: string;
+  /** Canonical addresses. */
+  readonly source: string;
+  readonly destination: string;
+  /** IP protocol number. */
+  readonly protocol: number;
+  /** Missing where the protocol has none, or they are not known. */
+  readonly sourcePort: number | undefined;
+  readonly destinationPort: number | undefined;
+  /** IPS_ bits of its flow. */
+  readonly status: number;
+}
 
 /** `unknown`: it takes more than is known of the packet. */
 export type Judgement = "accept" | "drop" | "unknown";
@@ -91,8 +109,21 @@ export class PacketJudge {
         }
         case "verdict":
           return this.#follow(statement.verdict, walk, depth);
-        // What changes a packet, or tells of it, decides nothing.
+        case "counter":
+        case "log":
+        case "nflog":
+        case "notrack":
+        case "set-dscp":
+        case "flow-offload":
+        case "set-element":
+          // These affect neither the verdict nor a field that the evaluator knows.
+          break;
+        case "nat":
+        case "masquerade":
+          // Address translation is not modeled.
+          return "unknown";
         default:
+          return unreachable(statement);
       }
     }
     return "next";
@@ -135,19 +166,23 @@ export class PacketJudge {
       case "payload":
         return payloadOf(operand.field, packet);
       case "meta":
-        if (operand.key === "mark") return mark;
-        if (operand.key === "iifname") return packet.inInterface;
-        if (operand.key === "oifname") return packet.outInterface;
-        return operand.key === "l4proto" ? protocolLiteral({ number: packet.protocol }) : undefined;
+        return {
+          mark,
+          iifname: packet.inInterface,
+          oifname: packet.outInterface,
+          l4proto: protocolLiteral({ number: packet.protocol }),
+          nfproto: undefined,
+        }[operand.key];
       case "ct":
-        if (operand.key === "state") return CT_STATE.new;
-        return operand.key === "status" ? packet.status : undefined;
+        return { state: CT_STATE.new, status: packet.status, mark: undefined, direction: undefined }[operand.key];
       case "concat": {
         const parts = operand.parts.map((part) => this.#value(part, { mark, packet }));
         return parts.includes(undefined) ? undefined : parts.join(" . ");
       }
-      default:
+      case "fib":
         return undefined;
+      default:
+        return unreachable(operand);
     }
   }
 
@@ -190,7 +225,18 @@ function payloadOf(field: Extract<Operand, { kind: "payload" }>["field"], packet
       return packet.sourcePort;
     case "th dport":
       return packet.destinationPort;
-    default:
+    case "ether saddr":
+    case "ether type":
+    case "icmp type":
+    case "icmpv6 type":
+    case "icmp type-code":
+    case "icmpv6 taddr":
+    case "ip dscp":
+    case "ip6 dscp":
+    case "arp operation":
+    case "arp saddr ip":
       return undefined;
+    default:
+      return unreachable(field);
   }
 }

@@ -1,5 +1,6 @@
-import { CodedError, type Clock, messageOf } from "@bulrush/base";
-import type { NftConnection, TableFamily } from "@bulrush/nftables";
+import { CodedError, messageOf } from "@bulrush/base";
+import type { TableFamily } from "@bulrush/nftables";
+import type { ApplyContext, Reconciler } from "../../core/reconciler.ts";
 import { planRemoval } from "./plan-removal.ts";
 
 /** The tables that iptables-nft makes, in the families that the reference system used. */
@@ -10,37 +11,26 @@ const OWN_NAME = /^(cali|califw|felix)-/;
 const RETRY_MS = 10_000;
 const MAX_TRIES = 6;
 
-export interface LeftoverCleanerOptions {
-  readonly nft: NftConnection;
-  readonly clock: Clock;
-  readonly onInfo: (message: string, fields: Readonly<Record<string, unknown>>) => void;
-  readonly onWarning: (message: string, fields: Readonly<Record<string, unknown>>) => void;
-  /** Asks for {@link LeftoverCleaner.run} in this time. */
-  readonly wakeIn: (delayMs: number) => void;
-}
-
 /**
  * Removes, once after a start, what a Felix before us has left in the tables of iptables-nft. To be run when our own
  * rules are in force. Nothing of others is touched; what does not work is tried again a few times, and then left.
  */
-export class LeftoverCleaner {
-  readonly #options: LeftoverCleanerOptions;
+export class IptablesCleanup implements Reconciler {
   #triesLeft = MAX_TRIES;
   #dueMs = -Infinity;
 
-  constructor(options: LeftoverCleanerOptions) {
-    this.#options = options;
+  apply(context: ApplyContext): void {
+    if (this.#triesLeft > 0 && context.nowMs >= this.#dueMs) this.#cleanAll(context);
+    if (this.#triesLeft > 0) context.requeueAt(this.#dueMs);
   }
 
-  run(): void {
-    const { clock, onWarning, wakeIn } = this.#options;
-    if (this.#triesLeft === 0 || clock.monotonicMs() < this.#dueMs) return;
+  #cleanAll(context: ApplyContext): void {
     this.#triesLeft--;
     const failed: string[] = [];
     for (const family of FAMILIES)
       for (const name of TABLES)
         try {
-          this.#clean(family, name);
+          this.#clean(context, family, name);
         } catch (error) {
           if (!(error instanceof CodedError)) throw error;
           failed.push(`${family} ${name}: ${messageOf(error)}`);
@@ -49,13 +39,14 @@ export class LeftoverCleaner {
       this.#triesLeft = 0;
       return;
     }
-    onWarning("Remove rules of an earlier Felix from the tables of iptables", { failed, triesLeft: this.#triesLeft });
-    this.#dueMs = clock.monotonicMs() + RETRY_MS;
-    if (this.#triesLeft > 0) wakeIn(RETRY_MS);
+    context.log("warn", "Failed to remove the iptables rules of an earlier Felix", {
+      failed,
+      triesLeft: this.#triesLeft,
+    });
+    this.#dueMs = context.nowMs + RETRY_MS;
   }
 
-  #clean(family: TableFamily, name: string): void {
-    const { nft, onInfo } = this.#options;
+  #clean({ kernel: { nft }, log }: ApplyContext, family: TableFamily, name: string): void {
     const seen = nft
       .rules(family, name)
       .some(
@@ -70,6 +61,9 @@ export class LeftoverCleaner {
     if (removal.isEmpty) return;
     // Handles are those of this generation: whoever changes the table meanwhile makes us look again.
     nft.run(removal, { expectedGeneration: generation });
-    onInfo("Removed rules of an earlier Felix", { table: `${family} ${name}`, operations: removal.operations.length });
+    log("info", "Removed rules of an earlier Felix", {
+      table: `${family} ${name}`,
+      operations: removal.operations.length,
+    });
   }
 }

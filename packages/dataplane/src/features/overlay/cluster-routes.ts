@@ -1,15 +1,15 @@
-import { parseCidr } from "@bulrush/ip";
+import { unreachable } from "@bulrush/base";
+import { type Family, parseCidr } from "@bulrush/ip";
 import type { Encapsulation, RouteUpdate, ToDataplane } from "@bulrush/proto";
 import type { DataplaneConfig } from "../../config/dataplane-config.ts";
+import type { Reconciler } from "../../core/reconciler.ts";
+import { IPIP_DEVICE } from "../../kernel/interface-names.ts";
 import type { Interfaces } from "../../kernel/interfaces.ts";
-import type { Manager } from "../policy/managers/manager.ts";
-import type { Family } from "../policy/render/statements.ts";
 import { NO_INTERFACE, type RouteClass, type RouteTarget } from "../routes/route-class.ts";
+import { OWN_PROTOCOL } from "../routes/route-ownership.ts";
 import type { RouteTable } from "../routes/route-table.ts";
 import { hostMtu, tunnelMtu } from "./host-mtu.ts";
-import { IPIP_DEVICE } from "./ipip-device.ts";
 import { LOOPBACK, type VxlanTunnel } from "./vxlan-tunnel.ts";
-import { OWN_PROTOCOL } from "../routes/own-protocol.ts";
 
 const BOOT_PROTOCOL = 3;
 
@@ -34,7 +34,7 @@ interface Placed {
  * Invariant: `#placed` is what the tables were told, by network; networks whose answer may be another now are in
  * `#dirty`.
  */
-export class ClusterRoutes implements Manager {
+export class ClusterRoutes implements Reconciler {
   readonly #config: DataplaneConfig;
   readonly #interfaces: Interfaces;
   readonly #tables: ReadonlyMap<Family, RouteTable>;
@@ -89,7 +89,7 @@ export class ClusterRoutes implements Manager {
     }
   }
 
-  completeDeferredWork(): void {
+  apply(): void {
     if (this.#parentsStale) {
       this.#findParents();
       this.#findMtus();
@@ -131,7 +131,7 @@ export class ClusterRoutes implements Manager {
       const parent = owner === LOOPBACK ? undefined : owner;
       if (parent === this.#parents.get(family)) continue;
       this.#parents.set(family, parent);
-      tunnel.touch();
+      tunnel.queueResync();
       this.#markAll();
     }
   }
@@ -181,8 +181,10 @@ export class ClusterRoutes implements Manager {
           return this.#byIpip(route, family);
         case "NO_ENCAP":
           return this.#writesPlain() ? this.#byParent("no-encap", route, family) : undefined;
-        default:
+        case "NONE":
           return undefined;
+        default:
+          return unreachable(poolType);
       }
     if (!types.includes("LOCAL_WORKLOAD") || route.local_workload || isOneAddress(route.dst)) return undefined;
     if (poolType === "VXLAN" && tunnel?.isOn === true) return this.#blackhole("blackhole-vxlan", route);

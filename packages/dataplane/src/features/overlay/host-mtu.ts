@@ -1,7 +1,7 @@
+import type { Family } from "@bulrush/ip";
 import type { Encapsulation } from "@bulrush/proto";
 import type { DataplaneConfig } from "../../config/dataplane-config.ts";
 import type { Interfaces } from "../../kernel/interfaces.ts";
-import type { Family } from "../policy/render/statements.ts";
 
 /** Where no interface tells: what fits the common clouds. */
 const FALLBACK_MTU = 1460;

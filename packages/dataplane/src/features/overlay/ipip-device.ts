@@ -1,18 +1,15 @@
-import { messageOf } from "@bulrush/base";
 import { hasErrno, type Link, type RouteOperation } from "@bulrush/netlink";
 import type { ToDataplane } from "@bulrush/proto";
-import type { DataplaneConfig } from "../../config/dataplane-config.ts";
-import { type DeviceResult, type DeviceWork, NO_DEVICE_WORK } from "../reconciler.ts";
-import { deviceDrift } from "../../kernel/device-drift.ts";
 import type { DriftItem } from "../../api/drift-report.ts";
-import type { RouteAccess } from "../../kernel/kernel.ts";
+import type { DataplaneConfig } from "../../config/dataplane-config.ts";
+import type { ApplyContext, Reconciler } from "../../core/reconciler.ts";
+import { deviceDrift } from "../../kernel/device-drift.ts";
+import { IPIP_DEVICE } from "../../kernel/interface-names.ts";
 import type { Interfaces } from "../../kernel/interfaces.ts";
-import type { TunnelFault, TunnelState } from "../protection/tunnel-check.ts";
+import type { Kernel, RouteAccess } from "../../kernel/kernel.ts";
+import { isOwnIpipAddress } from "../policy/render/tunnel-rules.ts";
 import { hostMtu, tunnelMtu } from "./host-mtu.ts";
-import { isOwnIpipAddress } from "./own-ipip-address.ts";
-
-/** The device of IP in IP that the kernel makes with its module, and never gives up. IPv4 only. */
-export const IPIP_DEVICE = "tunl0";
+import type { TunnelFault, TunnelState } from "./tunnel-check.ts";
 
 /** The device is looked at this often. */
 const CHECK_MS = 10_000;
@@ -26,7 +23,7 @@ const NOT_THERE = ["EOPNOTSUPP", "ENOENT"] as const;
  *     unknown ──Encapsulation──> off: addresses of a device that is there are taken away, once
  *                           └──> on: made where it is missing, MTU, up, its one address; looked at every 10 s
  */
-export class IpipDevice implements DeviceWork {
+export class IpipDevice implements Reconciler {
   readonly #config: DataplaneConfig;
   readonly #interfaces: Interfaces;
   /** This host's networks in the tunnel, as the graph tells them: one, but for the moment of a change. */
@@ -75,39 +72,35 @@ export class IpipDevice implements DeviceWork {
     this.#isDue = true;
   }
 
-  apply(access: RouteAccess, nowMs: number): DeviceResult {
-    const again = (): Pick<DeviceResult, "againAtMs"> =>
-      this.#enabled === true ? { againAtMs: this.#nextCheckMs } : {};
-    if (this.#enabled === undefined || this.#config.routeSyncDisabled) return NO_DEVICE_WORK;
-    const isDue = this.#isDue || (this.#enabled && nowMs >= this.#nextCheckMs);
-    if (!this.#isDirty && !isDue) return { ...NO_DEVICE_WORK, ...again() };
-    const wasAsked = this.#isDirty;
-    this.#isDue = false;
-    this.#nextCheckMs = nowMs + CHECK_MS;
+  apply(context: ApplyContext): void {
+    if (this.#enabled === undefined || this.#config.routeSyncDisabled) return;
+    if (this.#isDirty || this.#isDue || (this.#enabled && context.nowMs >= this.#nextCheckMs)) this.#sync(context);
+    if (this.#enabled) context.requeueAt(this.#nextCheckMs);
+  }
+
+  #sync(context: ApplyContext): void {
+    const access = context.kernel.routes;
     const written: RouteOperation[] = [];
     let isMissing = false;
-    const failures: string[] = [];
     try {
       for (const operations of this.#rounds(access)) {
         written.push(...operations);
         for (const { error, operation } of access.apply(operations))
           if (operation.kind === "add-link" && hasErrno(error, ...NOT_THERE)) isMissing = true;
-          else failures.push(error.message);
+          else context.fail(`configure ${IPIP_DEVICE}`, error);
       }
     } catch (error) {
-      failures.push(`Look at ${IPIP_DEVICE}: ${messageOf(error)}`);
+      context.fail(`configure ${IPIP_DEVICE}`, error);
     }
-    this.#isDirty = failures.length > 0;
-    this.#error = failures[0];
-    const wasMissing = this.#isMissing;
+    if (!this.#isDirty && !isMissing && !this.#isMissing) context.repaired(deviceDrift(IPIP_DEVICE, written));
+    this.#isDue = false;
+    this.#isDirty = context.hasFailed;
     this.#isMissing = isMissing;
-    const writes = written.length;
-    const isOwnWork = wasAsked || isMissing || wasMissing;
-    const repaired = isOwnWork ? [] : deviceDrift(IPIP_DEVICE, written);
-    return { writes, drift: isOwnWork ? 0 : writes, repaired, failures, ...again() };
+    this.#error = context.failures[0]?.cause;
+    this.#nextCheckMs = context.nowMs + CHECK_MS;
   }
 
-  inspect(access: RouteAccess): readonly DriftItem[] {
+  inspect({ routes: access }: Kernel): readonly DriftItem[] {
     if (this.#enabled === undefined || this.#config.routeSyncDisabled || this.#isMissing) return [];
     // Only the first round: the next is about what this one would have made.
     for (const operations of this.#rounds(access)) return deviceDrift(IPIP_DEVICE, operations);

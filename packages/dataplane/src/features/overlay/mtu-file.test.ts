@@ -2,11 +2,14 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { parseDataplaneConfig } from "../../config/parse-config.ts";
 import { Interfaces } from "../../kernel/interfaces.ts";
+import { runApply } from "../../testing/apply.ts";
 import { FakeFiles } from "../../testing/fake-files.ts";
 import { encapsulation } from "../../testing/messages.ts";
 import { MtuFile } from "./mtu-file.ts";
 
 const PATH = "/var/lib/calico/mtu";
+
+const apply = (file: MtuFile, files: FakeFiles) => runApply({ files }, (context) => file.apply(context)).failures;
 
 describe("MtuFile", () => {
   const setUp = (settings: Record<string, string> = {}) => {
@@ -44,7 +47,7 @@ describe("MtuFile", () => {
       const { file, files, link } = setUp(settings);
       link("eth0", 1500);
       file.onUpdate(encapsulation(tunnels));
-      assert.deepEqual(file.apply(files), []);
+      assert.deepEqual(apply(file, files), []);
       assert.deepEqual([...files.texts], [[PATH, mtu]]);
     });
 
@@ -52,15 +55,15 @@ describe("MtuFile", () => {
     const { file, files, interfaces, link } = setUp();
     files.texts.set(PATH, "1450");
     link("eth0", 1500);
-    assert.deepEqual([file.apply(files), files.writes], [[], []], "the tunnels are not known");
+    assert.deepEqual([apply(file, files), files.writes], [[], []], "the tunnels are not known");
     file.onUpdate(encapsulation({ vxlan_enabled: true }));
-    file.apply(files);
+    apply(file, files);
     assert.deepEqual(files.writes, []);
     link("eth0", 1400);
-    file.apply(files);
+    apply(file, files);
     assert.equal(files.texts.get(PATH), "1350");
     interfaces.put("eth0", undefined);
-    file.apply(files);
+    apply(file, files);
     assert.equal(files.texts.get(PATH), "1410", "50 below 1460, where no interface tells");
   });
 
@@ -68,15 +71,15 @@ describe("MtuFile", () => {
     const { file, files } = setUp();
     file.onUpdate(encapsulation({}));
     files.isFull = true;
-    assert.match(file.apply(files)[0] ?? "", /no space left/);
+    assert.match(apply(file, files)[0]?.cause ?? "", /no space left/);
     files.isFull = false;
-    assert.deepEqual(file.apply(files), []);
+    assert.deepEqual(apply(file, files), []);
     assert.equal(files.texts.get(PATH), "1460");
   });
 
   it("is not written where none is wanted", () => {
     const { file, files } = setUp({ MTUFile: "none" });
     file.onUpdate(encapsulation({}));
-    assert.deepEqual([file.apply(files), files.writes], [[], []]);
+    assert.deepEqual([apply(file, files), files.writes], [[], []]);
   });
 });

@@ -1,9 +1,5 @@
-import { parseCidr } from "@bulrush/ip";
+import { type Family, parseCidr } from "@bulrush/ip";
 import type { InterfaceAddress, Link, RouteOperation, VxlanLink } from "@bulrush/netlink";
-import type { Family } from "../policy/render/statements.ts";
-
-/** The tunnel device of each family. */
-export const VXLAN_DEVICE = { 4: "vxlan.calico", 6: "vxlan-v6.calico" } as const;
 
 /** A tunnel device as wanted, with the one address that this host has in the tunnel. */
 export interface VxlanDevice extends VxlanLink {

@@ -1,7 +1,8 @@
 import { compareStrings } from "@bulrush/base";
 import type { Neighbour, RouteOperation } from "@bulrush/netlink";
+import { PERMANENT } from "../routes/static-neighbors.ts";
 
-/** The other end of a tunnel. */
+/** A node's VXLAN tunnel endpoint. */
 export interface VxlanPeer {
   /** Its address in the tunnel. */
   readonly address: string;
@@ -9,9 +10,6 @@ export interface VxlanPeer {
   /** The address of its host. */
   readonly host: string;
 }
-
-/** NUD_PERMANENT (linux/neighbour.h). */
-const PERMANENT = 0x80;
 
 /**
  * What makes the neighbours (tunnel address to MAC) and forwarding entries (MAC to host) of the tunnel device those of

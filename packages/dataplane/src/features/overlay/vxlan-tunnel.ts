@@ -1,14 +1,17 @@
 import { messageOf } from "@bulrush/base";
+import type { Family } from "@bulrush/ip";
 import { hasErrno, isNotFound, type OperationFailure, type RouteOperation } from "@bulrush/netlink";
-import type { DataplaneConfig } from "../../config/dataplane-config.ts";
-import { deviceDrift } from "../../kernel/device-drift.ts";
+import type { ToDataplane, VXLANTunnelEndpointUpdate } from "@bulrush/proto";
 import type { DriftItem } from "../../api/drift-report.ts";
-import type { RouteAccess } from "../../kernel/kernel.ts";
+import type { DataplaneConfig } from "../../config/dataplane-config.ts";
+import type { ApplyContext, Reconciler } from "../../core/reconciler.ts";
+import { deviceDrift } from "../../kernel/device-drift.ts";
+import { isWorkloadInterface, VXLAN_DEVICE } from "../../kernel/interface-names.ts";
 import type { Interface, Interfaces } from "../../kernel/interfaces.ts";
-import type { TunnelFault, TunnelState } from "../protection/tunnel-check.ts";
-import type { Family } from "../policy/render/statements.ts";
+import type { Kernel, RouteAccess } from "../../kernel/kernel.ts";
 import { hostMtu, tunnelMtu } from "./host-mtu.ts";
-import { deletion, planVxlanDevice, VXLAN_DEVICE, type VxlanDevice } from "./vxlan-device.ts";
+import type { TunnelFault, TunnelState } from "./tunnel-check.ts";
+import { deletion, planVxlanDevice, type VxlanDevice } from "./vxlan-device.ts";
 import { planPeers, type VxlanPeer } from "./vxlan-peers.ts";
 
 /** Hosts that are routed to by several links have their address there. */
@@ -18,24 +21,6 @@ export const LOOPBACK = "lo";
 const CHECK_MS = 10_000;
 const RETRY_MS = 1000;
 
-/** This host's own end. */
-export interface OwnEnd {
-  readonly address: string;
-  readonly mac: string;
-  /** The address of this host that the tunnel goes by. */
-  readonly host: string;
-}
-
-export interface TunnelResult {
-  readonly writes: number;
-  /** Differences found by a look that nothing had asked for. */
-  /** The device that it is about. */
-  readonly name: string;
-  readonly drift: number;
-  readonly failures: readonly string[];
-  readonly againAtMs: number | undefined;
-}
-
 /**
  * The VXLAN device of one family with its neighbours and forwarding entries.
  *
@@ -43,12 +28,12 @@ export interface TunnelResult {
  *                           └──> on: no own end ──> as when off
  *                                    own end and parent device known ──> device, address, entries; looked at every 10 s
  */
-export class VxlanTunnel {
+export class VxlanTunnel implements Reconciler {
   readonly #family: Family;
   readonly #config: DataplaneConfig;
   readonly #interfaces: Interfaces;
   readonly #peers = new Map<string, VxlanPeer>();
-  #own: OwnEnd | undefined;
+  #own: VxlanPeer | undefined;
   #enabled: boolean | undefined;
   #isDirty = true;
   #nextCheckMs = 0;
@@ -58,6 +43,9 @@ export class VxlanTunnel {
     this.#family = family;
     this.#config = config;
     this.#interfaces = interfaces;
+    interfaces.onChange.add((name) => {
+      if (!isWorkloadInterface(name, config.interfacePrefixes)) this.#isDirty = true;
+    });
   }
 
   get deviceName(): string {
@@ -69,7 +57,7 @@ export class VxlanTunnel {
     return this.#enabled === true;
   }
 
-  get own(): OwnEnd | undefined {
+  get own(): VxlanPeer | undefined {
     return this.#own;
   }
 
@@ -77,28 +65,20 @@ export class VxlanTunnel {
     return this.#peers.get(node);
   }
 
-  peers(): Iterable<VxlanPeer> {
-    return this.#peers.values();
+  onUpdate(message: ToDataplane): void {
+    if (message.msg === "Encapsulation") {
+      this.#enabled = this.#family === 4 ? message.vxlan_enabled : message.vxlan_enabled_v6;
+      this.#isDirty = true;
+    } else if (message.msg === "VXLANTunnelEndpointUpdate" || message.msg === "VXLANTunnelEndpointRemove") {
+      const endpoint = message.msg === "VXLANTunnelEndpointUpdate" ? endpointOf(message, this.#family) : undefined;
+      if (message.node === this.#config.hostname) this.#own = endpoint;
+      else if (endpoint === undefined) this.#peers.delete(message.node);
+      else this.#peers.set(message.node, endpoint);
+      this.#isDirty = true;
+    }
   }
 
-  switch(enabled: boolean): void {
-    this.#enabled = enabled;
-    this.touch();
-  }
-
-  setOwn(own: OwnEnd | undefined): void {
-    this.#own = own;
-    this.touch();
-  }
-
-  setPeer(node: string, peer: VxlanPeer | undefined): void {
-    if (peer === undefined) this.#peers.delete(node);
-    else this.#peers.set(node, peer);
-    this.touch();
-  }
-
-  /** Something may be other than it was: look at the next {@link apply}. */
-  touch(): void {
+  queueResync(): void {
     this.#isDirty = true;
   }
 
@@ -122,34 +102,34 @@ export class VxlanTunnel {
     return this.parent() === undefined ? { cause: "no-parent", address: this.#own.host } : this.#deviceFault;
   }
 
-  /** Makes the kernel's device what is wanted. Never throws: what fails is tried again in a second. */
-  apply(access: RouteAccess, nowMs: number): TunnelResult {
-    if (this.#enabled === undefined || (!this.#isDirty && nowMs < this.#nextCheckMs))
-      return { name: this.deviceName, writes: 0, drift: 0, failures: [], againAtMs: this.#againAt() };
-    const wasAsked = this.#isDirty;
-    const failures: string[] = [];
-    let writes = 0;
+  apply(context: ApplyContext): void {
+    if (this.#enabled === undefined || this.#config.routeSyncDisabled) return;
+    if (this.#isDirty || context.nowMs >= this.#nextCheckMs) this.#sync(context);
+    if (this.#enabled) context.requeueAt(this.#nextCheckMs);
+  }
+
+  #sync(context: ApplyContext): void {
+    const access = context.kernel.routes;
     this.#deviceFault = undefined;
     try {
       for (const operations of this.#rounds(access)) {
-        writes += operations.length;
-        const refused = write(access, operations);
-        failures.push(...refused.map(({ error }) => error.message));
-        this.#deviceFault ??= deviceFault(refused);
+        context.counters.routeWrites += operations.length;
+        if (!this.#isDirty) context.repaired(deviceDrift(this.deviceName, operations));
+        const rejected = write(access, operations);
+        for (const { error } of rejected) context.fail(`configure ${this.deviceName}`, error);
+        this.#deviceFault ??= deviceFault(rejected);
       }
     } catch (error) {
-      failures.push(`Look at ${this.deviceName}: ${messageOf(error)}`);
+      context.fail(`configure ${this.deviceName}`, error);
       this.#deviceFault ??= { cause: "failed", error: messageOf(error) };
     }
-    // On or off: it is not as wanted until all of it has worked.
-    this.#isDirty = failures.length > 0;
-    this.#nextCheckMs = nowMs + (failures.length > 0 ? RETRY_MS : CHECK_MS);
-    return { name: this.deviceName, writes, drift: wasAsked ? 0 : writes, failures, againAtMs: this.#againAt() };
+    this.#isDirty = context.hasFailed;
+    this.#nextCheckMs = context.nowMs + (context.hasFailed ? RETRY_MS : CHECK_MS);
   }
 
   /** What is other than meant at the moment. Writes nothing; throws when a listing fails. */
-  inspect(access: RouteAccess): DriftItem[] {
-    if (this.#enabled === undefined) return [];
+  inspect({ routes: access }: Kernel): DriftItem[] {
+    if (this.#enabled === undefined || this.#config.routeSyncDisabled) return [];
     const items: DriftItem[] = [];
     for (const operations of this.#rounds(access)) {
       items.push(...deviceDrift(this.deviceName, operations));
@@ -157,10 +137,6 @@ export class VxlanTunnel {
       if (operations.some(({ kind }) => kind === "add-vxlan" || kind === "delete-link")) break;
     }
     return items;
-  }
-
-  #againAt(): number | undefined {
-    return this.isOn ? this.#nextCheckMs : undefined;
   }
 
   /** What is to be written, each round worked out when the one before is done. */
@@ -218,4 +194,13 @@ function deviceFault(failures: readonly OperationFailure[]): TunnelFault | undef
   if (failure.operation.kind === "add-vxlan" && hasErrno(failure.error, "EOPNOTSUPP"))
     return { cause: "no-kernel-support" };
   return { cause: "failed", error: failure.error.message };
+}
+
+/** Returns `undefined` if the node has no complete tunnel endpoint in this family. */
+function endpointOf(message: VXLANTunnelEndpointUpdate, family: Family): VxlanPeer | undefined {
+  const endpoint =
+    family === 4
+      ? { address: message.ipv4_addr, mac: message.mac.toLowerCase(), host: message.parent_device_ip }
+      : { address: message.ipv6_addr, mac: message.mac_v6.toLowerCase(), host: message.parent_device_ipv6 };
+  return Object.values(endpoint).includes("") ? undefined : endpoint;
 }

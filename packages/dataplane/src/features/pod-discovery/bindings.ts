@@ -1,4 +1,4 @@
-import type { Attachment } from "../workload-endpoints.ts";
+import type { Attachment } from "../../core/workload-endpoints.ts";
 
 /**
  * How long a new veth stays closed when the only endpoint with its address may be stale. The kernel cannot tell a

@@ -1,10 +1,10 @@
 import { containsAddress, parseAddress, parseCidr } from "@bulrush/ip";
 import type { Link, Route } from "@bulrush/netlink";
+import { isWorkloadInterface } from "../../kernel/interface-names.ts";
 import type { Interfaces } from "../../kernel/interfaces.ts";
 import type { PodNetwork } from "../policy/managers/pod-network-manager.ts";
 import { withoutOverlaps } from "../policy/managers/without-overlaps.ts";
 import { singleAddress } from "../routes/address-owners.ts";
-import { isWorkloadInterface } from "../routes/route-ownership.ts";
 
 /** The AWS VPC CNI names a pod's veth like Calico does: a prefix and 11 hex digits of a hash of the pod's name. */
 const AWS_VETH = /^eni[0-9a-f]{11}$/;

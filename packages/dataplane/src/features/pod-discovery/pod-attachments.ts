@@ -2,18 +2,16 @@ import { isDeepStrictEqual } from "node:util";
 import { messageOf } from "@bulrush/base";
 import type { Link } from "@bulrush/netlink";
 import type { ToDataplane } from "@bulrush/proto";
-import type { DataplaneConfig } from "../../config/dataplane-config.ts";
 import { DataplaneError } from "../../api/errors.ts";
-import type { RouteChange } from "../../kernel/interface-monitor.ts";
+import type { ApplyContext, Host, Reconciler } from "../../core/reconciler.ts";
+import { addressesOf, type LocalWorkload, workloadKey } from "../../core/workload-endpoints.ts";
+import type { AddressRemoval, RouteChange } from "../../kernel/interface-monitor.ts";
 import type { Kernel } from "../../kernel/kernel.ts";
-import type { Interfaces } from "../../kernel/interfaces.ts";
-import type { PodNetworkManager } from "../policy/managers/pod-network-manager.ts";
-import { addressesOf, type LocalWorkload, type WorkloadEndpoints, workloadKey } from "../workload-endpoints.ts";
-import type { Protection } from "../../api/protection.ts";
+import type { PolicyReconciler } from "../policy/policy-reconciler.ts";
 import { endpointDigest } from "../policy/render/binding-record.ts";
 import { singleAddress } from "../routes/address-owners.ts";
 import { FlowCleanup } from "../routes/flow-cleanup.ts";
-import { type Binding, bindEndpoints, type Veth } from "./bindings.ts";
+import { bindEndpoints, type Binding, type Veth } from "./bindings.ts";
 import { classifyLinks, HostLinks, type RouteSummary, summarizeRoutes } from "./host-links.ts";
 import { readPreviousRun, restoreVeth } from "./previous-run.ts";
 import { assessPods } from "./unprotected-pods.ts";
@@ -40,19 +38,12 @@ interface Pod {
   seenOnVeth: boolean;
 }
 
-export interface PodAttachmentsOptions {
-  readonly config: DataplaneConfig;
-  readonly interfaces: Interfaces;
-  /** Receives every endpoint, renamed to its discovered interface if it has one. */
-  readonly endpoints: WorkloadEndpoints;
-  readonly network: PodNetworkManager;
-}
-
-/** The outcome of {@link PodAttachments.discover}. */
-export interface DiscoveryResult {
-  readonly failures: readonly string[];
-  /** Discovery must run again after this delay, even if nothing changes. */
-  readonly pollInMs?: number;
+/** State of the loop that pod discovery reads. */
+export interface DiscoveryInputs {
+  /** Returns the links as the interface monitor last saw them. */
+  readonly listLinks: () => readonly Link[];
+  /** See `DataplaneHandle.setInputStale`. */
+  readonly isInputStale: () => boolean;
 }
 
 /**
@@ -65,8 +56,10 @@ export interface DiscoveryResult {
  * A binding is tied to the interface index and lasts as long as the interface, so a pod cannot change its identity by
  * changing its addresses. Nothing is learned from packets.
  */
-export class PodAttachments {
-  readonly #options: PodAttachmentsOptions;
+export class PodAttachments implements Reconciler {
+  readonly #host: Host;
+  readonly #inputs: DiscoveryInputs;
+  readonly #policy: PolicyReconciler;
   readonly #pods = new Map<string, Pod>();
   /** See `LinkEvidence`. Entries are removed with their links. */
   readonly #used = new Set<number>();
@@ -83,37 +76,33 @@ export class PodAttachments {
   #routes: RouteSummary | undefined;
   /** The pods that ran before the agent started are bound, so any further binding is a new pod. */
   #knowsRunningPods = false;
-  #isInputStale = false;
   #dirty = true;
 
-  constructor(options: PodAttachmentsOptions) {
-    this.#options = options;
+  constructor(host: Host, inputs: DiscoveryInputs, policy: PolicyReconciler) {
+    this.#host = host;
+    this.#inputs = inputs;
+    this.#policy = policy;
   }
 
   onUpdate(message: ToDataplane): void {
     if (message.msg === "WorkloadEndpointUpdate") this.#update({ id: message.id, endpoint: message.endpoint });
     else if (message.msg === "WorkloadEndpointRemove") {
       this.#forget(workloadKey(message.id));
-      this.#options.endpoints.onUpdate(message);
-    } else if (message.msg === "HostMetadataUpdate" && message.hostname === this.#options.config.hostname) {
+      this.#host.endpoints.onUpdate(message);
+    } else if (message.msg === "HostMetadataUpdate" && message.hostname === this.#host.config.hostname) {
       const nodeAddresses = [message.ipv4_addr, message.ipv6_addr].map((cidr) => cidr.split("/")[0] ?? "");
       this.#node = { podCidrs: message.pod_cidrs ?? [], nodeAddresses };
       this.#dirty = true;
     }
   }
 
-  /** See `DataplaneHandle.setInputStale`. */
-  setInputStale(isStale: boolean): void {
-    this.#isInputStale = isStale;
-  }
-
-  /** Records that a link or one of its addresses changed. */
-  noticeInterface(): void {
+  onInterfaceEvent(): void {
     this.#dirty = true;
   }
 
-  /** Records a route event. Returns true if discovery has to run again. */
-  noticeRoute({ kind, route }: RouteChange): boolean {
+  onRouteEvent(event: RouteChange | AddressRemoval): boolean {
+    if (event.kind === "address-gone") return false;
+    const { kind, route } = event;
     const isRelevant = (route.hops ?? [route]).some(({ device = 0, via }) => {
       const link = this.#links?.byIndex.get(device);
       if (device === 0 || (link !== undefined && this.#links?.mayCarryPods(link) !== true)) return false;
@@ -137,22 +126,22 @@ export class PodAttachments {
    * @throws DataplaneError DATAPLANE_MONITOR if the first discovery fails. Continuing would remove the rules with which
    * the previous run protected the pods.
    */
-  discover(listLinks: () => readonly Link[], kernel: Kernel, nowMs: number): DiscoveryResult {
-    if (!this.#dirty) return { failures: [] };
-    const links = new HostLinks(listLinks(), this.#options.config.interfacePrefixes);
-    const failures: string[] = [];
+  apply(context: ApplyContext): void {
+    if (!this.#dirty) return;
+    const { kernel, nowMs } = context;
+    const links = new HostLinks(this.#inputs.listLinks(), this.#host.config.interfacePrefixes);
     try {
       if (this.#links === undefined) this.#adopt(links, kernel);
-      this.#bind(links, kernel, nowMs, failures);
+      this.#bind(links, context);
       this.#enableBridgeNetfilter(this.#classify(links, kernel), links, kernel);
     } catch (cause) {
+      if (this.#links !== undefined) return context.fail("discover pod interfaces", cause);
       const message = `Failed to discover pod interfaces: ${messageOf(cause)}`;
-      if (this.#links !== undefined) return { failures: [message] };
       throw new DataplaneError(message, { code: "DATAPLANE_MONITOR", op: "Discover pod interfaces", cause });
     }
     this.#links = links;
     this.#knowsRunningPods = true;
-    failures.push(...this.#flows.run(kernel.conntrack).failures);
+    this.#flows.run(context);
     const states = new Set([...this.#pods.values()].map(({ binding }) => binding.state));
     const awaitsPort = (["missing", "detached", "conflict"] as const).some((state) => states.has(state));
     const polls =
@@ -160,24 +149,18 @@ export class PodAttachments {
       this.#bridgeErrors.size + this.#flows.size > 0 ||
       (awaitsPort && this.#unboundVeths(links).some((link) => links.isBridgedVeth(link)));
     this.#dirty = polls || states.has("detached");
-    return this.#dirty ? { failures, pollInMs: polls ? POLL_MS : DETACHED_GRACE_MS } : { failures };
+    if (this.#dirty) context.requeueAt(nowMs + (polls ? POLL_MS : DETACHED_GRACE_MS));
   }
 
-  /** Deletes the conntrack entries of released addresses. Call it once the ruleset has closed them. Returns failures. */
-  deleteReleasedFlows(kernel: Kernel): readonly string[] {
+  /** Deletes the conntrack entries of released addresses and reports unprotected pods. Call it after the rules are written. */
+  release(context: ApplyContext): void {
     this.#flows.add(this.#released);
     this.#released.clear();
-    return this.#flows.run(kernel.conntrack).failures;
-  }
-
-  /** Reports the running pods and those of them that are not protected. */
-  assess(hasBridgeTable: boolean): Protection {
-    return assessPods(this.#pods.values(), {
-      config: this.#options.config,
-      interfaces: this.#options.interfaces,
-      bridgeError: (bridge) =>
-        hasBridgeTable ? this.#bridgeErrors.get(bridge) : "the kernel does not support the nftables bridge family",
-    });
+    this.#flows.run(context);
+    const hasBridgeTable = this.#policy.programmer.isSupported(this.#policy.managers.pods.bridgeTable);
+    const bridgeError = (bridge: string): string | undefined =>
+      hasBridgeTable ? this.#bridgeErrors.get(bridge) : "the kernel does not support the nftables bridge family";
+    Object.assign(context.protection, assessPods(this.#pods.values(), { ...this.#host, bridgeError }));
   }
 
   #update(workload: LocalWorkload): void {
@@ -201,10 +184,10 @@ export class PodAttachments {
   }
 
   #publish({ binding, workload }: Pod): void {
-    if (binding.state !== "bound") this.#options.endpoints.put(workload);
+    if (binding.state !== "bound") this.#host.endpoints.put(workload);
     else {
       const { attachment, name } = binding.veth;
-      this.#options.endpoints.put({ id: workload.id, endpoint: { ...workload.endpoint, name }, attachment });
+      this.#host.endpoints.put({ id: workload.id, endpoint: { ...workload.endpoint, name }, attachment });
     }
   }
 
@@ -227,7 +210,8 @@ export class PodAttachments {
     this.#knowsRunningPods = true;
   }
 
-  #bind(links: HostLinks, kernel: Kernel, nowMs: number, failures: string[]): void {
+  #bind(links: HostLinks, context: ApplyContext): void {
+    const { kernel, nowMs } = context;
     const unbound: Pod[] = [];
     const taken = new Set<string>();
     for (const pod of this.#pods.values()) {
@@ -241,7 +225,7 @@ export class PodAttachments {
       for (const address of pod.addresses) taken.add(address);
     }
     if (unbound.length === 0) return;
-    const veths = this.#vethsByAddress(links, kernel, failures);
+    const veths = this.#vethsByAddress(links, context);
     const requests = unbound.map((pod) => {
       const found = [...new Set(pod.addresses.flatMap((address) => veths.get(address) ?? []))];
       pod.seenOnVeth ||= found.length > 0;
@@ -261,9 +245,9 @@ export class PodAttachments {
 
   /** Applies the passage of time. Both timers wait for the datastore, so they start again while it is unreachable. */
   #ageBinding(pod: Pod, nowMs: number): Binding {
-    if (pod.binding.state === "delayed" && this.#isInputStale) return { state: "detached" };
+    if (pod.binding.state === "delayed" && this.#inputs.isInputStale()) return { state: "detached" };
     if (pod.binding.state !== "detached") return pod.binding;
-    if (pod.detachedAtMs === undefined || this.#isInputStale) pod.detachedAtMs = nowMs;
+    if (pod.detachedAtMs === undefined || this.#inputs.isInputStale()) pod.detachedAtMs = nowMs;
     return nowMs - pod.detachedAtMs < DETACHED_GRACE_MS ? pod.binding : { state: "missing" };
   }
 
@@ -271,7 +255,7 @@ export class PodAttachments {
   #hasDuplicateMac(binding: Binding, links: HostLinks): boolean {
     if (binding.state !== "bound" || binding.veth.attachment.kind !== "bridged") return false;
     const { bridge, mac } = binding.veth.attachment;
-    const neighbors = this.#options.endpoints.bridged();
+    const neighbors = this.#host.endpoints.bridged();
     return links.byName.get(bridge)?.mac === mac || neighbors.some(({ attachment }) => attachment.mac === mac);
   }
 
@@ -291,7 +275,7 @@ export class PodAttachments {
     if (binding.state !== "detached") pod.detachedAtMs = undefined;
     // Kubernetes publishes an address only after the interface exists, so an address without one is left over from an
     // earlier sandbox, for example after a reboot. Other datastores may declare an endpoint ahead of its interface.
-    if (binding.state === "detached" || (binding.state === "missing" && this.#options.config.kubernetesDatastore))
+    if (binding.state === "detached" || (binding.state === "missing" && this.#host.config.kubernetesDatastore))
       pod.mayBeStale = true;
     if (wasBound) for (const address of pod.addresses) this.#released.add(address);
     if (binding.state === "bound") {
@@ -316,7 +300,8 @@ export class PodAttachments {
     );
   }
 
-  #vethsByAddress(links: HostLinks, kernel: Kernel, failures: string[]): Map<string, Veth[]> {
+  #vethsByAddress(links: HostLinks, context: ApplyContext): Map<string, Veth[]> {
+    const { kernel } = context;
     const result = new Map<string, Veth[]>();
     const add = (address: string, veth: Veth | undefined): void => {
       if (veth !== undefined) result.set(address, [...(result.get(address) ?? []), veth]);
@@ -337,7 +322,7 @@ export class PodAttachments {
         for (const address of peer.addresses) add(address, veth);
       } catch (error) {
         // A pod can make this fail by changing its addresses constantly, which must not affect other pods.
-        failures.push(`Failed to read the addresses behind bridge port ${name}: ${messageOf(error)}`);
+        context.fail(`read the addresses behind bridge port ${name}`, error);
       }
     }
     for (const [address, devices] of routes.hostRoutes) for (const device of devices) add(address, routed.get(device));
@@ -358,12 +343,12 @@ export class PodAttachments {
       ...this.#node,
       links,
       routes: this.#listRoutes(links, kernel),
-      interfaces: this.#options.interfaces,
+      interfaces: this.#host.interfaces,
       endpointAddresses: [...this.#pods.values()].flatMap(({ addresses, seenOnVeth }) => (seenOnVeth ? addresses : [])),
       used: this.#used,
       cniBridges: this.#cniBridges,
     });
-    this.#options.network.setNetwork(network);
+    this.#policy.managers.pods.setNetwork(network);
     return network.bridges;
   }
 

@@ -1,6 +1,6 @@
 import type { DataplaneConfig } from "../../config/dataplane-config.ts";
 import type { Interfaces } from "../../kernel/interfaces.ts";
-import type { LocalWorkload } from "../workload-endpoints.ts";
+import type { LocalWorkload } from "../../core/workload-endpoints.ts";
 import type { Protection, ProtectionProblem } from "../../api/protection.ts";
 import type { Binding } from "./bindings.ts";
 

@@ -1,11 +1,12 @@
-import { CodedError } from "@bulrush/base";
-import { NftError, type NftConnection, type Statement, type TableRef, Transaction } from "@bulrush/nftables";
+import type { NftConnection, Statement } from "@bulrush/nftables";
 import type { DataplaneRule, DataplaneWorkloadEndpoint, ToDataplane } from "@bulrush/proto";
+import type { Log } from "../../api/handle.ts";
+import { probe } from "../../kernel/nftables/probe.ts";
 import { AMBIENT_SET } from "./render/ambient-dscp.ts";
 import { equals, meta } from "./render/statements.ts";
-import { NO_PACKET } from "../../input/readable-rule.ts";
 
-const PROBE: TableRef = { family: "ip", name: "calico-probe" };
+/** Matches nothing, because no IPv4 packet comes from an IPv6 network. */
+const NO_PACKET: Pick<DataplaneRule, "ip_version" | "src_net"> = { ip_version: 4, src_net: ["::/128"] };
 
 /** What anybody who may write a workload or a policy can ask for, and not every kernel has. */
 type Ability = "connections" | "packets" | "log" | "dscp";
@@ -39,16 +40,16 @@ const CONTROLS: readonly (readonly [ability: Ability, name: string])[] = (["ingr
 /**
  * Takes out of messages what this kernel does not have, where it is asked for by whoever writes workloads and policies: the
  * kernel would refuse the rules of all others with it. None of it lets anything through that policy denies. The kernel is
- * asked when the first message wants it, and `onWarning` is told what it lacks.
+ * asked when the first message wants it, and a missing feature is logged.
  */
 export class KernelSupport {
   readonly #nft: NftConnection;
-  readonly #onWarning: (message: string) => void;
+  readonly #log: Log;
   readonly #known = new Map<Ability, boolean>();
 
-  constructor(nft: NftConnection, onWarning: (message: string) => void) {
+  constructor(nft: NftConnection, log: Log) {
     this.#nft = nft;
-    this.#onWarning = onWarning;
+    this.#log = log;
   }
 
   /** The same message, where the kernel has all that it asks for. */
@@ -104,26 +105,14 @@ export class KernelSupport {
   #has(ability: Ability): boolean {
     const known = this.#known.get(ability);
     if (known !== undefined) return known;
-    const has = this.#ask(NEEDS[ability]);
+    const has = probe(this.#nft, "ip", (transaction, table) => {
+      transaction.addChain(table, "c");
+      for (const statements of NEEDS[ability]) transaction.addRule(table, "c", { statements });
+    });
     if (has === undefined) return true;
     this.#known.set(ability, has);
-    if (!has) this.#onWarning(MISSING[ability]);
+    if (!has) this.#log("warn", MISSING[ability]);
     return has;
-  }
-
-  /** Asks in a transaction that fails whatever the answer: nothing is written. `undefined`: no answer. */
-  #ask(rules: readonly (readonly Statement[])[]): boolean | undefined {
-    const transaction = new Transaction().addTable(PROBE).addChain(PROBE, "c");
-    for (const statements of rules) transaction.addRule(PROBE, "c", { statements });
-    transaction.deleteChain(PROBE, "none");
-    try {
-      this.#nft.run(transaction);
-    } catch (error) {
-      if (!(error instanceof CodedError)) throw error;
-      if (!(error instanceof NftError) || error.failures.length === 0) return undefined;
-      return error.failures.every(({ index }) => index === transaction.operations.length - 1);
-    }
-    return undefined;
   }
 }
 

@@ -4,14 +4,15 @@ import { systemClock } from "@bulrush/base";
 import { type NftConnection, openNftConnection } from "@bulrush/nftables";
 import type { ToDataplane } from "@bulrush/proto";
 import { kernelTests } from "@bulrush/testkit";
+import { zeroCounters } from "../../api/status.ts";
 import { parseDataplaneConfig } from "../../config/parse-config.ts";
+import { WorkloadEndpoints } from "../../core/workload-endpoints.ts";
 import { Interfaces } from "../../kernel/interfaces.ts";
-import { RulesetManagers } from "./managers/ruleset-managers.ts";
-import { WorkloadEndpoints } from "../workload-endpoints.ts";
-import { KernelLab } from "../../testing/kernel-lab.ts";
-import { ipSet, ipSetDelta, policy, policyId, profile, rule, tier, workload } from "../../testing/messages.ts";
 import { RulesetProgrammer } from "../../kernel/nftables/ruleset-programmer.ts";
 import { planQuietly, planTakeover, standbyOf } from "../../kernel/nftables/table-swap.ts";
+import { KernelLab } from "../../testing/kernel-lab.ts";
+import { ipSet, ipSetDelta, policy, policyId, profile, rule, tier, workload } from "../../testing/messages.ts";
+import { RulesetManagers } from "./managers/ruleset-managers.ts";
 
 const SOURCE = "10.65.0.2";
 const TARGET = "10.65.0.3";
@@ -61,13 +62,14 @@ kernelTests(import.meta.filename, () => {
     nft = openNftConnection();
     const { config } = parseDataplaneConfig(new Map());
     const interfaces = new Interfaces();
-    managers = new RulesetManagers({ config, endpoints, interfaces, onBadMember: () => assert.fail("bad member") });
+    managers = new RulesetManagers({ config, endpoints, interfaces, log: () => assert.fail("bad member") });
     programmer = new RulesetProgrammer({
       nft,
       clock: systemClock({ keepAlive: true }),
       tables: [...managers.tables.values()],
       signal: new AbortController().signal,
-      onWarning: (message, fields) => assert.fail(`${message} ${JSON.stringify(fields)}`),
+      counters: zeroCounters(),
+      log: (_level, message, fields) => assert.fail(`${message} ${JSON.stringify(fields)}`),
     });
     const match = `ip saddr ${SOURCE} udp dport 9 counter`;
     lab.nft(`table ip probe {

@@ -1,10 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { DataplaneRule } from "@bulrush/proto";
-import type { JudgedPacket } from "../flow-recheck/judged-packet.ts";
-import { PacketJudge } from "../flow-recheck/packet-evaluator.ts";
-import { renderRuleset } from "./render-ruleset.ts";
 import { ipSet, policy, policyId, rule, tier, workload } from "../../testing/messages.ts";
+import { type JudgedPacket, PacketJudge } from "../flow-recheck/packet-evaluator.ts";
+import { renderRuleset } from "./render-ruleset.ts";
 
 const P = policyId("np/default/p");
 const POD = "10.65.0.2";

@@ -2,10 +2,9 @@ import type { TableState } from "@bulrush/nftables";
 import type { ToDataplane } from "@bulrush/proto";
 import { overlay } from "../../config/overlay.ts";
 import { parseDataplaneConfig } from "../../config/parse-config.ts";
-import { readableMessage } from "../../input/readable-message.ts";
+import { WorkloadEndpoints } from "../../core/workload-endpoints.ts";
 import { Interfaces } from "../../kernel/interfaces.ts";
 import { RulesetManagers } from "./managers/ruleset-managers.ts";
-import { WorkloadEndpoints } from "../workload-endpoints.ts";
 
 /**
  * The whole ruleset that a dataplane would program after these messages: tables `ip calico`, with IPv6
@@ -21,10 +20,9 @@ export function renderRuleset(
   let managers: RulesetManagers | undefined;
   const start = (effective: ReadonlyMap<string, string>): RulesetManagers => {
     const { config } = parseDataplaneConfig(effective);
-    return new RulesetManagers({ config, endpoints, interfaces: new Interfaces(), onBadMember: () => undefined });
+    return new RulesetManagers({ config, endpoints, interfaces: new Interfaces(), log: () => undefined });
   };
-  for (const received of messages) {
-    const message = readableMessage(received);
+  for (const message of messages) {
     managers ??= start(message.msg === "ConfigUpdate" ? overlay(settings, message.config) : settings);
     endpoints.onUpdate(message);
     managers.onUpdate(message);

@@ -1,19 +1,16 @@
 import { isDeepStrictEqual } from "node:util";
-import { type Clock, messageOf } from "@bulrush/base";
-import { type Cidr, parseCidr } from "@bulrush/ip";
+import { messageOf } from "@bulrush/base";
+import { type Cidr, type Family, parseCidr } from "@bulrush/ip";
 import { findDrop, type FirewallReader, type ForwardChain, type ForwardChainRef } from "@bulrush/nftables";
 import type { ToDataplane } from "@bulrush/proto";
-import type { DataplaneConfig } from "../../config/dataplane-config.ts";
-import type { Kernel } from "../../kernel/kernel.ts";
-import type { Interfaces } from "../../kernel/interfaces.ts";
-import type { WorkloadEndpoints } from "../workload-endpoints.ts";
-import type { Family } from "../policy/render/statements.ts";
+import type { ProtectionProblem } from "../../api/protection.ts";
+import type { ApplyContext, Host, Reconciler } from "../../core/reconciler.ts";
+import { repeat } from "../../core/repeat.ts";
 import { forwardingProblem } from "./forwarding-problem.ts";
 import { type PodProbe, podProbes } from "./pod-probes.ts";
-import type { ProtectionProblem } from "../../api/protection.ts";
 
-/** How often to call {@link ForwardingCheck.poll}. iptables-legacy has no change notifications. */
-export const FORWARDING_POLL_MS = 2000;
+/** iptables-legacy has no change notifications. */
+const POLL_MS = 2000;
 /** Routes of another CNI change without notice to this class. */
 const PROBES_MAX_AGE_MS = 30_000;
 /** After listing all chains, wait this many times as long as it took before listing them again. */
@@ -30,24 +27,15 @@ const IPTABLES_CHAINS: readonly ForwardChainRef[] = [
   { family: "ip6", table: "filter", name: "FORWARD" },
 ];
 
-export interface ForwardingCheckOptions {
-  readonly config: DataplaneConfig;
-  readonly kernel: Kernel;
-  readonly clock: Clock;
-  readonly endpoints: WorkloadEndpoints;
-  readonly interfaces: Interfaces;
-  readonly onWarning: (message: string, fields: Readonly<Record<string, unknown>>) => void;
-}
-
 /** Finds forward chains of other programs that drop pod traffic. An accept in our tables cannot override such a drop. */
-export class ForwardingCheck {
-  readonly #options: ForwardingCheckOptions;
+export class ForwardingCheck implements Reconciler {
+  readonly #host: Host;
   /** Pod CIDRs of other nodes, by node name or route destination. */
   readonly #remote = new Map<string, readonly string[]>();
   #probes: readonly PodProbe[] = [];
   #probesExpireMs = -Infinity;
   #listing = { generation: -1, nextMs: -Infinity, chains: IPTABLES_CHAINS };
-  /** The nftables generation that `#nftProblems` was computed for; undefined once other inputs have changed. */
+  /** The nftables generation that `#nftProblems` was computed for; undefined once other host have changed. */
   #generation: number | undefined;
   #nftProblems: readonly ProtectionProblem[] = [];
   #problems: readonly ProtectionProblem[] = [];
@@ -55,9 +43,9 @@ export class ForwardingCheck {
   /** Before the first apply the pods have no routes yet. */
   #applied = false;
 
-  constructor(options: ForwardingCheckOptions) {
-    this.#options = options;
-    for (const changes of [options.endpoints.onInterfaceChange, options.interfaces.onChange])
+  constructor(host: Host) {
+    this.#host = host;
+    for (const changes of [host.endpoints.onInterfaceChange, host.interfaces.onChange])
       changes.add(() => {
         this.#probesExpireMs = -Infinity;
       });
@@ -68,20 +56,28 @@ export class ForwardingCheck {
       this.#remote.set(message.dst, [message.dst]);
     else if (message.msg === "RouteUpdate" || message.msg === "RouteRemove") this.#remote.delete(message.dst);
     else if (message.msg === "HostMetadataRemove") this.#remote.delete(message.hostname);
-    else if (message.msg === "HostMetadataUpdate" && message.hostname !== this.#options.config.hostname)
+    else if (message.msg === "HostMetadataUpdate" && message.hostname !== this.#host.config.hostname)
       this.#remote.set(message.hostname, message.pod_cidrs ?? []);
   }
 
-  /** Call after an apply. Checks the node's first pods at once; otherwise returns the result of the last poll. */
-  problems(): readonly ProtectionProblem[] {
+  start(): void {
+    const { clock, requestApply, signal } = this.#host;
+    const poll = (): void => {
+      if (this.#poll()) requestApply();
+    };
+    repeat(clock, signal, () => POLL_MS, poll);
+  }
+
+  /** Checks the node's first pods at once; otherwise reports the result of the last poll. */
+  apply({ protection }: ApplyContext): void {
     this.#applied = true;
-    if (this.#probes.length === 0) this.poll();
-    return this.#problems;
+    if (this.#probes.length === 0) this.#poll();
+    protection.problems = this.#problems;
   }
 
   /** Checks the firewall and returns whether the problems changed. Keeps the last result if the kernel cannot be read. */
-  poll(): boolean {
-    const { firewall } = this.#options.kernel;
+  #poll(): boolean {
+    const { firewall } = this.#host.kernel;
     if (firewall === undefined || !this.#applied) return false;
     const before = this.#problems;
     try {
@@ -91,7 +87,7 @@ export class ForwardingCheck {
       this.#failures = 0;
     } catch (error) {
       if (++this.#failures === FAILURES_BEFORE_WARNING)
-        this.#options.onWarning("Failed to check whether the host firewall drops pod traffic", {
+        this.#host.log("warn", "Failed to check whether the host firewall drops pod traffic", {
           error: messageOf(error),
         });
     }
@@ -99,7 +95,7 @@ export class ForwardingCheck {
   }
 
   #refreshProbes(): void {
-    const { clock, endpoints, interfaces, kernel } = this.#options;
+    const { clock, endpoints, interfaces, kernel } = this.#host;
     if (clock.monotonicMs() < this.#probesExpireMs) return;
     this.#probes = ([4, 6] as const).flatMap((family) => {
       const local = [...endpoints.all()].flatMap(
@@ -127,7 +123,7 @@ export class ForwardingCheck {
   }
 
   #checkNftables(firewall: FirewallReader): readonly ProtectionProblem[] {
-    const generation = this.#options.kernel.nft.generation();
+    const generation = this.#host.kernel.nft.generation();
     this.#refreshListing(firewall, generation);
     if (generation !== this.#generation)
       this.#nftProblems = this.#check(this.#listing.chains.flatMap((chain) => firewall.read(chain) ?? []));
@@ -136,7 +132,7 @@ export class ForwardingCheck {
   }
 
   #refreshListing(firewall: FirewallReader, generation: number): void {
-    const { clock } = this.#options;
+    const { clock } = this.#host;
     const startMs = clock.monotonicMs();
     if (generation === this.#listing.generation || startMs < this.#listing.nextMs) return;
     try {
@@ -158,7 +154,7 @@ export class ForwardingCheck {
   #check(chains: readonly ForwardChain[]): ProtectionProblem[] {
     return chains.flatMap((chain) => {
       const drop = findDrop(chain, this.#probes, SKIPPED_CHAINS);
-      return drop === undefined ? [] : [forwardingProblem(chain, drop, this.#options.config.interfacePrefixes)];
+      return drop === undefined ? [] : [forwardingProblem(chain, drop, this.#host.config.interfacePrefixes)];
     });
   }
 }

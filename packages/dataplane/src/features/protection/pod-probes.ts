@@ -1,8 +1,7 @@
-import { addressBytes, type Cidr, CidrTrie, isHostCidr, parseCidr } from "@bulrush/ip";
+import { addressBytes, type Cidr, CidrTrie, type Family, isHostCidr, parseCidr } from "@bulrush/ip";
 import type { Route } from "@bulrush/netlink";
 import type { Probe, ProbeEnd } from "@bulrush/nftables";
 import type { Interfaces } from "../../kernel/interfaces.ts";
-import type { Family } from "../policy/render/statements.ts";
 
 /** A connection between two pods that the host must forward. */
 export interface PodProbe extends Probe {

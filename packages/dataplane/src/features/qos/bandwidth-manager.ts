@@ -1,12 +1,11 @@
-import { messageOf } from "@bulrush/base";
-import { hasErrno, type Link, type Qdisc, type RouteOperation } from "@bulrush/netlink";
-import { type DeviceResult, type DeviceWork, NO_DEVICE_WORK } from "../reconciler.ts";
-import { deviceDrift } from "../../kernel/device-drift.ts";
+import { hasErrno, type Link, type RouteOperation } from "@bulrush/netlink";
 import type { DriftItem } from "../../api/drift-report.ts";
-import type { RouteAccess } from "../../kernel/kernel.ts";
+import type { ApplyContext, Reconciler } from "../../core/reconciler.ts";
+import type { WorkloadEndpoints } from "../../core/workload-endpoints.ts";
+import { deviceDrift } from "../../kernel/device-drift.ts";
+import { isWorkloadInterface } from "../../kernel/interface-names.ts";
 import type { Interfaces } from "../../kernel/interfaces.ts";
-import type { WorkloadEndpoints } from "../workload-endpoints.ts";
-import { isWorkloadInterface } from "../routes/route-ownership.ts";
+import type { Kernel, RouteAccess } from "../../kernel/kernel.ts";
 import { type Bandwidth, planBandwidth, QUEUE_DEVICE_PREFIX, queueDeviceOf } from "./bandwidth-plan.ts";
 import { tokenBucketOf } from "./token-bucket.ts";
 
@@ -21,7 +20,7 @@ const UNLIMITED: Bandwidth = { ingress: undefined, egress: undefined };
  *
  * Invariant: `#limited` holds every interface that may have a queue of ours in the kernel, once everything was listed.
  */
-export class BandwidthManager implements DeviceWork {
+export class BandwidthManager implements Reconciler {
   readonly #endpoints: WorkloadEndpoints;
   readonly #prefixes: readonly string[];
   readonly #dirty = new Set<string>();
@@ -40,47 +39,40 @@ export class BandwidthManager implements DeviceWork {
     this.#isResync = true;
   }
 
-  apply(access: RouteAccess, _nowMs: number): DeviceResult {
+  apply(context: ApplyContext): void {
     const isResync = this.#isResync;
     const names = new Set([...this.#dirty].filter((name) => this.#limited.has(name) || this.#hasLimit(name)));
     if (!isResync && names.size === 0) {
       this.#dirty.clear();
-      return NO_DEVICE_WORK;
+      return;
     }
     const asked = new Set(this.#dirty);
     /** Interfaces of which a write has failed: the next rounds are those of the others. */
     const stuck = new Set<string>();
-    const failures: string[] = [];
-    let writes = 0;
-    let drift = 0;
-    const repaired: DriftItem[] = [];
+    const access = context.kernel.routes;
     try {
       for (let round = 0; round < ROUNDS; round++) {
         const { operations, owners } = without(stuck, this.#plan(access, isResync, names));
         if (operations.length === 0) break;
-        writes += operations.length;
         const isDrift = (name: string): boolean => this.#listedOnce && round === 0 && !asked.has(name);
-        const drifted = owners.filter(isDrift);
-        drift += drifted.length;
-        repaired.push(...driftOf(new Set(drifted), operations, owners));
+        context.repaired(driftOf(new Set(owners.filter(isDrift)), operations, owners));
         const failed = access.apply(operations).filter(({ error }) => !hasErrno(error, "ENODEV", "ENOENT"));
         for (const { error, index } of failed) {
-          failures.push(error.message);
+          context.fail(`limit the bandwidth of ${owners[index]}`, error);
           stuck.add(owners[index] ?? "");
         }
       }
     } catch (error) {
-      failures.push(`Set bandwidth: ${messageOf(error)}`);
+      context.fail("apply bandwidth limits", error);
     }
-    this.#isResync = failures.length > 0;
-    if (failures.length === 0) {
+    this.#isResync = context.hasFailed;
+    if (!context.hasFailed) {
       this.#listedOnce = true;
       this.#dirty.clear();
     }
-    return { writes, drift, repaired, failures };
   }
 
-  inspect(access: RouteAccess): readonly DriftItem[] {
+  inspect({ routes: access }: Kernel): readonly DriftItem[] {
     const limited = [...this.#limited];
     const { operations, owners } = this.#plan(access, true, new Set());
     // What a plan has noted is true of the kernel once it was carried out.
@@ -112,7 +104,7 @@ export class BandwidthManager implements DeviceWork {
   #plan(access: RouteAccess, isResync: boolean, names: ReadonlySet<string>): Plan {
     const links = access.links();
     const byName = new Map(links.map((link) => [link.name, link]));
-    const qdiscs = qdiscsByDevice(access.qdiscs());
+    const qdiscs = Map.groupBy(access.qdiscs(), ({ device }) => device);
     const operations: RouteOperation[] = [];
     const owners: string[] = [];
     const add = (name: string, more: readonly RouteOperation[]): void => {
@@ -150,16 +142,6 @@ interface Plan {
 /** Queue devices whose interface is gone. */
 function stale(links: readonly Link[], wanted: ReadonlySet<string>): Link[] {
   return links.filter(({ kind, name }) => kind === "ifb" && name.startsWith(QUEUE_DEVICE_PREFIX) && !wanted.has(name));
-}
-
-function qdiscsByDevice(qdiscs: readonly Qdisc[]): Map<number, Qdisc[]> {
-  const byDevice = new Map<number, Qdisc[]>();
-  for (const qdisc of qdiscs) {
-    const list = byDevice.get(qdisc.device);
-    if (list === undefined) byDevice.set(qdisc.device, [qdisc]);
-    else list.push(qdisc);
-  }
-  return byDevice;
 }
 
 function without(stuck: ReadonlySet<string>, { operations, owners }: Plan): Plan {

@@ -2,8 +2,9 @@ import assert from "node:assert/strict";
 import { beforeEach, describe, it } from "node:test";
 import { QDISC_ROOT } from "@bulrush/netlink";
 import type { DataplaneWorkloadEndpoint } from "@bulrush/proto";
+import { WorkloadEndpoints } from "../../core/workload-endpoints.ts";
 import { Interfaces } from "../../kernel/interfaces.ts";
-import { WorkloadEndpoints } from "../workload-endpoints.ts";
+import { partialKernel, runApply } from "../../testing/apply.ts";
 import { FakeRoutes } from "../../testing/fake-routes.ts";
 import { workload, workloadRemove } from "../../testing/messages.ts";
 import { BandwidthManager } from "./bandwidth-manager.ts";
@@ -65,6 +66,7 @@ describe("BandwidthManager", () => {
   let endpoints: WorkloadEndpoints;
   let interfaces: Interfaces;
   let manager: BandwidthManager;
+  const reconcile = () => runApply({ routes: kernel }, (context) => manager.apply(context));
 
   const link = (index: number, name: string): void => {
     kernel.setLink(index, name);
@@ -78,7 +80,7 @@ describe("BandwidthManager", () => {
   /** The operations of one call, by kind. */
   const writes = (): string[] => {
     kernel.writes.length = 0;
-    assert.deepEqual(manager.apply(kernel, 0).failures, []);
+    assert.deepEqual(reconcile().failures, []);
     return kernel.writes.map((text) => text.split(" ")[0] ?? "");
   };
   /** "calia 1250000" for each token bucket at a root. */
@@ -171,17 +173,18 @@ describe("BandwidthManager", () => {
     kernel.apply([{ kind: "delete-qdisc", qdisc: { kind: "ingress", device: 5 } }]);
     kernel.queues.put({ device: 5, kind: "fq_codel", handle: 2, parent: QDISC_ROOT });
     manager.queueResync();
-    const named = manager.inspect(kernel);
-    const { drift, repaired } = manager.apply(kernel, 0);
+    const named = manager.inspect(partialKernel({ routes: kernel }));
+    const { counters, repair } = reconcile();
+    const [drift, repaired] = [counters.drift.device, repair.items];
     assert.deepEqual(
       repaired?.map(({ kind, name, what }) => [kind, name, what]),
       [["device", "calia", "changed"]],
     );
     assert.deepEqual(repaired, named);
-    assert.equal(drift, 3);
+    assert.equal(drift, 1);
     assert.deepEqual(buckets(), [`${QUEUE} 2500000`, "calia 1250000"]);
     assert.equal(kernel.queues.filters(5).length, 1);
-    assert.equal(manager.apply(kernel, 0).drift, 0);
+    assert.equal(reconcile().counters.drift.device, 0);
   });
 
   it("makes the queue device again as soon as somebody takes it away", () => {
@@ -208,7 +211,7 @@ describe("BandwidthManager", () => {
     kernel.queues.refusing.add(7);
     endpoints.onUpdate(workload("b", { qos_controls: BOTH }));
     endpoints.onUpdate(workload("a", { qos_controls: BOTH }));
-    assert.equal(manager.apply(kernel, 0).failures.length, 1);
+    assert.equal(reconcile().failures.length, 1);
     assert.deepEqual(buckets(), [`${QUEUE} 2500000`, "calia 1250000"]);
     assert.equal(kernel.queues.filters(5).length, 1);
     kernel.queues.refusing.clear();
@@ -219,7 +222,7 @@ describe("BandwidthManager", () => {
   it("tells of a kernel without queue devices, and tries again", () => {
     kernel.missingKinds.add("ifb");
     endpoints.onUpdate(workload("a", { qos_controls: BOTH }));
-    assert.equal(manager.apply(kernel, 0).failures.length, 1);
+    assert.equal(reconcile().failures.length, 1);
     kernel.missingKinds.clear();
     writes();
     assert.deepEqual(buckets(), [`${QUEUE} 2500000`, "calia 1250000"]);

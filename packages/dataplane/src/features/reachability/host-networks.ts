@@ -1,7 +1,6 @@
-import { type Cidr, formatAddress, isHostCidr, parseCidr } from "@bulrush/ip";
+import { type Cidr, type Family, formatAddress, isHostCidr, parseCidr } from "@bulrush/ip";
 import type { InterfaceAddress, Link } from "@bulrush/netlink";
 import type { Interfaces } from "../../kernel/interfaces.ts";
-import type { Family } from "../policy/render/statements.ts";
 
 /** A network that a device of this host is in, with all that speaking there takes. */
 export interface HostNetwork {

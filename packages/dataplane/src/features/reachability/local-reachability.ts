@@ -1,8 +1,9 @@
-import { type CancelTimer, type Clock, messageOf } from "@bulrush/base";
+import { type CancelTimer, messageOf } from "@bulrush/base";
 import {
   type Address,
   type Cidr,
   containsAddress,
+  type Family,
   formatAddress,
   isHostCidr,
   parseAddress,
@@ -10,16 +11,10 @@ import {
 } from "@bulrush/ip";
 import type { NeighbourResponder } from "@bulrush/netlink";
 import type { ToDataplane } from "@bulrush/proto";
-import type { DataplaneConfig } from "../../config/dataplane-config.ts";
-import { type DeviceResult, type DeviceWork, NO_DEVICE_WORK } from "../reconciler.ts";
+import type { ApplyContext, Host, Reconciler } from "../../core/reconciler.ts";
+import { isWorkloadInterface, tunnelDevices } from "../../kernel/interface-names.ts";
 import type { Kernel, RouteAccess } from "../../kernel/kernel.ts";
-import type { Interfaces } from "../../kernel/interfaces.ts";
-import type { WorkloadEndpoints } from "../workload-endpoints.ts";
-import type { Family } from "../policy/render/statements.ts";
 import type { LiveMigrations } from "../routes/live-migrations.ts";
-import { isWorkloadInterface } from "../routes/route-ownership.ts";
-import { IPIP_DEVICE } from "../overlay/ipip-device.ts";
-import { VXLAN_DEVICE } from "../overlay/vxlan-device.ts";
 import { type HostNetwork, hostNetworks } from "./host-networks.ts";
 import { hashOf, ownerOf } from "./service-owner.ts";
 
@@ -30,18 +25,8 @@ const RETRY_MS = 10_000;
 /** One that was lost is opened anew after this long: a link that is down for less is told to nobody. */
 const REOPEN_MS = 200;
 
-export interface LocalReachabilityOptions {
-  readonly config: DataplaneConfig;
-  readonly endpoints: WorkloadEndpoints;
-  readonly migrations: LiveMigrations;
-  readonly interfaces: Interfaces;
-  readonly clock: Clock;
-  /** Has `apply` called in so long, though nothing else may change. */
-  readonly wakeIn: (delayMs: number) => void;
-}
-
 /** A host of the cluster. */
-interface Host {
+interface ClusterHost {
   readonly address: Address;
   /** Of its name. */
   readonly hash: number;
@@ -70,13 +55,14 @@ interface Listener {
  * Invariant: `#listeners` has one for each family and device with an address, under the name of both; the timer runs as
  * long as there is one.
  */
-export class LocalReachability implements DeviceWork {
-  readonly #options: LocalReachabilityOptions;
+export class LocalReachability implements Reconciler {
+  readonly #host: Host;
+  readonly #migrations: LiveMigrations;
   readonly #pools = new Map<string, Cidr>();
   /** Addresses by service. */
   readonly #services = new Map<string, readonly string[]>();
   /** Hosts that have an address of the family. */
-  readonly #hosts = { 4: new Map<string, Host>(), 6: new Map<string, Host>() };
+  readonly #hosts = { 4: new Map<string, ClusterHost>(), 6: new Map<string, ClusterHost>() };
   readonly #listeners = new Map<string, Listener>();
   /** What stood in the way, by listener, as last told. */
   #problems: ReadonlyMap<string, string> = new Map();
@@ -87,27 +73,27 @@ export class LocalReachability implements DeviceWork {
   #nextAnnounceMs = 0;
   #timer: CancelTimer | undefined;
 
-  constructor(options: LocalReachabilityOptions) {
-    this.#options = options;
-    const { config, endpoints, interfaces, migrations } = options;
+  constructor(host: Host, migrations: LiveMigrations) {
+    this.#migrations = migrations;
+    this.#host = host;
+    const { config, endpoints } = host;
     if (!config.localReachability) return;
     const note = (): void => {
       this.#isDirty = true;
     };
     endpoints.onInterfaceChange.add(note);
     migrations.onChange.add(note);
-    interfaces.onChange.add((name) => this.touchInterface(name));
   }
 
   /** Something happened to the interface, though it may seem the same: its MAC may be another. */
-  touchInterface(name: string): void {
-    if (isWorkloadInterface(name, this.#options.config.interfacePrefixes)) return;
+  onInterfaceEvent(name: string): void {
+    if (isWorkloadInterface(name, this.#host.config.interfacePrefixes)) return;
     this.#networks = undefined;
     this.#isDirty = true;
   }
 
   onUpdate(message: ToDataplane): void {
-    if (!this.#options.config.localReachability) return;
+    if (!this.#host.config.localReachability) return;
     switch (message.msg) {
       case "IPAMPoolUpdate": {
         const { cidr, ipip_mode: ipip, vxlan_mode: vxlan } = message.pool;
@@ -152,20 +138,22 @@ export class LocalReachability implements DeviceWork {
     this.#listeners.clear();
   }
 
-  apply(access: RouteAccess, nowMs: number, kernel: Kernel): DeviceResult {
-    if (!this.#options.config.localReachability) return NO_DEVICE_WORK;
-    const isDue = this.#retryAtMs !== undefined && nowMs >= this.#retryAtMs;
-    if (!this.#isDirty && !isDue) return NO_DEVICE_WORK;
+  apply(context: ApplyContext): void {
+    if (!this.#host.config.localReachability) return;
+    if (this.#isDirty || context.nowMs >= (this.#retryAtMs ?? Infinity)) this.#sync(context);
+    context.requeueAt(this.#retryAtMs);
+  }
+
+  #sync({ kernel, log, nowMs }: ApplyContext): void {
     this.#isDirty = false;
-    const warnings: string[] = [];
     const problems = new Map<string, string>();
     const trouble = (what: string, error: unknown): void => {
       const why = messageOf(error);
-      if (this.#problems.get(what) !== why) warnings.push(`Answer neighbours at ${what} (needs NET_RAW): ${why}`);
+      if (this.#problems.get(what) !== why) log("warn", `Answer neighbours at ${what} (needs NET_RAW): ${why}`);
       problems.set(what, why);
     };
     try {
-      this.#networks ??= this.#findNetworks(access);
+      this.#networks ??= this.#findNetworks(kernel.routes);
     } catch (error) {
       trouble("the host's devices", error);
     }
@@ -186,7 +174,6 @@ export class LocalReachability implements DeviceWork {
     this.#problems = problems;
     this.#retryAtMs = problems.size > 0 ? nowMs + RETRY_MS : undefined;
     this.#listen(nowMs);
-    return { ...NO_DEVICE_WORK, warnings, againAtMs: this.#retryAtMs };
   }
 
   #set<T>(map: Map<string, T>, key: string, value: T | undefined): void {
@@ -210,12 +197,8 @@ export class LocalReachability implements DeviceWork {
   }
 
   #findNetworks(access: RouteAccess): HostNetwork[] {
-    const { config, interfaces } = this.#options;
-    const own = new Set<string>([
-      IPIP_DEVICE,
-      ...Object.values(VXLAN_DEVICE),
-      ...Object.values<string>(config.wireguardDevice),
-    ]);
+    const { config, interfaces } = this.#host;
+    const own = tunnelDevices(config);
     return hostNetworks(
       interfaces,
       access.links(),
@@ -225,7 +208,7 @@ export class LocalReachability implements DeviceWork {
   }
 
   #addressesIn({ family, subnets }: HostNetwork): Set<string> {
-    const { config, interfaces } = this.#options;
+    const { config, interfaces } = this.#host;
     if (family === 6 && !config.ipv6Support) return new Set();
     const addresses = new Set<string>();
     const isIn = (address: Address, cidrs: Iterable<Cidr>): boolean => {
@@ -266,11 +249,11 @@ export class LocalReachability implements DeviceWork {
   }
 
   *#podNetworks(family: Family): Generator<string> {
-    const { endpoints, migrations } = this.#options;
+    const { endpoints } = this.#host;
     for (const name of endpoints.interfaceNames()) {
       const endpoint = endpoints.ownerOf(name)?.endpoint;
       if (endpoint?.state !== "active" || endpoint.live_migration_role === "source") continue;
-      if (migrations.priorityOf(name) !== "none") yield* family === 4 ? endpoint.ipv4_nets : endpoint.ipv6_nets;
+      if (this.#migrations.priorityOf(name) !== "none") yield* family === 4 ? endpoint.ipv4_nets : endpoint.ipv6_nets;
     }
   }
 
@@ -293,21 +276,21 @@ export class LocalReachability implements DeviceWork {
 
   #listen(nowMs: number): void {
     if (this.#timer !== undefined || this.#listeners.size === 0) return;
-    this.#nextAnnounceMs = nowMs + this.#options.config.localReachabilityRefreshMs;
+    this.#nextAnnounceMs = nowMs + this.#host.config.localReachabilityRefreshMs;
     this.#again();
   }
 
   #again(): void {
-    this.#timer = this.#options.clock.after(LISTEN_MS, () => {
+    this.#timer = this.#host.clock.after(LISTEN_MS, () => {
       this.#timer = undefined;
-      this.#answer(this.#options.clock.monotonicMs());
+      this.#answer(this.#host.clock.monotonicMs());
       if (this.#listeners.size > 0) this.#again();
     });
   }
 
   /** What cannot speak is opened anew. */
   #answer(nowMs: number): void {
-    const refreshMs = this.#options.config.localReachabilityRefreshMs;
+    const refreshMs = this.#host.config.localReachabilityRefreshMs;
     const isDue = refreshMs > 0 && nowMs >= this.#nextAnnounceMs;
     if (isDue) this.#nextAnnounceMs = nowMs + refreshMs;
     for (const [what, { responder }] of this.#listeners)
@@ -317,7 +300,7 @@ export class LocalReachability implements DeviceWork {
       } catch {
         this.#drop(what);
         this.#isDirty = true;
-        this.#options.wakeIn(REOPEN_MS);
+        this.#host.requestApply(REOPEN_MS);
       }
   }
 }

@@ -1,16 +1,15 @@
-import { messageOf } from "@bulrush/base";
 import { formatAddress, parseAddress } from "@bulrush/ip";
 import { hasErrno, type InterfaceAddress, type RouteOperation } from "@bulrush/netlink";
 import type { ToDataplane } from "@bulrush/proto";
-import type { DataplaneConfig } from "../../config/dataplane-config.ts";
-import { type DeviceResult, type DeviceWork, NO_DEVICE_WORK } from "../reconciler.ts";
 import type { DriftItem } from "../../api/drift-report.ts";
-import type { RouteAccess } from "../../kernel/kernel.ts";
+import type { Log } from "../../api/handle.ts";
+import type { DataplaneConfig } from "../../config/dataplane-config.ts";
+import type { ApplyContext, Host, Reconciler } from "../../core/reconciler.ts";
+import type { WorkloadEndpoints } from "../../core/workload-endpoints.ts";
+import { isWorkloadInterface } from "../../kernel/interface-names.ts";
 import type { Interfaces } from "../../kernel/interfaces.ts";
-import { Listeners } from "../../kernel/listeners.ts";
-import type { WorkloadEndpoints } from "../workload-endpoints.ts";
-import { isWorkloadInterface } from "./route-ownership.ts";
-import { OWN_PROTOCOL } from "./own-protocol.ts";
+import type { Kernel, RouteAccess } from "../../kernel/kernel.ts";
+import { OWN_PROTOCOL } from "./route-ownership.ts";
 
 const FULL_LENGTH = { 4: 32, 6: 128 } as const;
 
@@ -31,9 +30,9 @@ const FULL_LENGTH = { 4: 32, 6: 128 } as const;
  * and neighbours of it without a word.
  * Invariant: `#known` has every peering address that there was since the start.
  */
-export class BgpPeerAddresses implements DeviceWork {
-  /** An interface that may have lost its IPv4 routes and neighbours. */
-  readonly onAddressGone: Listeners<string> = new Listeners();
+export class BgpPeerAddresses implements Reconciler {
+  /** Called for an interface that may have lost its IPv4 routes and neighbors. */
+  readonly #onRoutesLost: (name: string) => void;
   readonly #config: DataplaneConfig;
   readonly #endpoints: WorkloadEndpoints;
   readonly #interfaces: Interfaces;
@@ -49,7 +48,8 @@ export class BgpPeerAddresses implements DeviceWork {
   /** True until the first look: an earlier life may have left something. */
   #mayHaveLeft = true;
 
-  constructor(config: DataplaneConfig, endpoints: WorkloadEndpoints, interfaces: Interfaces) {
+  constructor({ config, endpoints, interfaces }: Host, onRoutesLost: (name: string) => void) {
+    this.#onRoutesLost = onRoutesLost;
     this.#config = config;
     this.#endpoints = endpoints;
     this.#interfaces = interfaces;
@@ -77,56 +77,51 @@ export class BgpPeerAddresses implements DeviceWork {
     this.#isDue = true;
   }
 
-  apply(access: RouteAccess): DeviceResult {
+  apply(context: ApplyContext): void {
     if (this.#config.routeSyncDisabled || (this.#known.size === 0 && !this.#mayHaveLeft)) {
       this.#dirty.clear();
-      return NO_DEVICE_WORK;
+      return;
     }
-    if (!this.#isDue && this.#dirty.size === 0) return NO_DEVICE_WORK;
-    const failures: string[] = [];
-    const warnings: string[] = [];
-    const repaired: DriftItem[] = [];
-    let writes = 0;
+    if (!this.#isDue && this.#dirty.size === 0) return;
+    const access = context.kernel.routes;
     try {
       const names = this.#isDue ? this.#workloadInterfaces() : this.#dirty;
       const plans = this.#plan(access, names);
       const operations = plans.flatMap((plan) => plan.operations);
       for (const plan of plans) {
-        if (plan.operations.length > 0 && this.#settled.get(plan.name) === plan.state) repaired.push(...driftOf(plan));
+        if (plan.operations.length > 0 && this.#settled.get(plan.name) === plan.state) context.repaired(driftOf(plan));
         this.#settled.set(plan.name, plan.state);
       }
       this.#isDue = false;
       this.#dirty.clear();
-      writes = operations.length;
-      if (writes > 0)
+      if (operations.length > 0)
         for (const { error, operation } of access.apply(operations)) {
           // Gone with its interface, or by somebody else's hand. The interface's end comes as an event.
           if (hasErrno(error, "ENODEV", "EADDRNOTAVAIL")) continue;
           // disable_ipv6 of that interface: it is somebody's wish, and holds nothing else up.
           const isOff = operation.kind === "replace-address" && isIpv6(operation.address.address);
-          if (isOff && hasErrno(error, "EACCES")) this.#noteWithoutIpv6(operation.address.device, error, warnings);
-          else failures.push(`${operation.kind}: ${error.message}`);
+          if (isOff && hasErrno(error, "EACCES")) this.#noteWithoutIpv6(operation.address.device, error, context.log);
+          else context.fail("update a BGP peering address", error);
         }
-      for (const { name, operations: done } of plans) if (done.some(isIpv4Loss)) this.onAddressGone.notify(name);
+      for (const { name, operations: done } of plans) if (done.some(isIpv4Loss)) this.#onRoutesLost(name);
     } catch (error) {
-      failures.push(`List addresses of BGP peers: ${messageOf(error)}`);
+      context.fail("list BGP peering addresses", error);
     }
-    if (failures.length > 0) {
+    if (context.hasFailed) {
       this.#isDue = true;
       this.#settled.clear();
     } else this.#mayHaveLeft = false;
-    return { writes, drift: repaired.length, repaired, failures, warnings };
   }
 
   /** It is tried again with the next look, and is nobody's drift. */
-  #noteWithoutIpv6(device: number, error: Error, warnings: string[]): void {
+  #noteWithoutIpv6(device: number, error: Error, log: Log): void {
     const name = this.#interfaces.byIndex(device)?.name ?? String(device);
     this.#settled.delete(name);
-    if (!this.#withoutIpv6.has(name)) warnings.push(`No peering address of IPv6 on ${name}: ${error.message}`);
+    if (!this.#withoutIpv6.has(name)) log("warn", `No peering address of IPv6 on ${name}: ${error.message}`);
     this.#withoutIpv6.add(name);
   }
 
-  inspect(access: RouteAccess): readonly DriftItem[] {
+  inspect({ routes: access }: Kernel): readonly DriftItem[] {
     if (this.#known.size === 0 || this.#config.routeSyncDisabled) return [];
     return this.#plan(access, this.#workloadInterfaces()).flatMap(driftOf);
   }

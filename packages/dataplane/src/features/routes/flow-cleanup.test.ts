@@ -1,8 +1,11 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { runApply } from "../../testing/apply.ts";
 import { FakeFlows } from "../../testing/fake-flows.ts";
 import { FakeRoutes } from "../../testing/fake-routes.ts";
 import { FlowCleanup } from "./flow-cleanup.ts";
+
+const run = (cleanup: FlowCleanup, conntrack: FakeFlows) => runApply({ conntrack }, (context) => cleanup.run(context));
 
 describe("FlowCleanup", () => {
   it("deletes the flows of what was added, once", () => {
@@ -10,9 +13,9 @@ describe("FlowCleanup", () => {
     const cleanup = new FlowCleanup();
     cleanup.add(["10.65.0.2", "fd65::2"]);
     assert.equal(cleanup.isPending("10.65.0.2"), true);
-    assert.deepEqual(cleanup.run(flows).failures, []);
+    assert.deepEqual(run(cleanup, flows).failures, []);
     assert.equal(cleanup.isPending("10.65.0.2"), false);
-    cleanup.run(flows);
+    run(cleanup, flows);
     assert.deepEqual(flows.deleted, ["10.65.0.2", "fd65::2"]);
   });
 
@@ -22,10 +25,12 @@ describe("FlowCleanup", () => {
     const cleanup = new FlowCleanup();
     cleanup.add(["10.65.0.2"]);
     for (let tries = 1; tries <= 3; tries++) {
-      assert.deepEqual(cleanup.run(flows).failures, ["Delete flows of 10.65.0.2: EBUSY"]);
+      assert.deepEqual(run(cleanup, flows).failures, [
+        { operation: "delete conntrack entries of 10.65.0.2", code: undefined, cause: "EBUSY" },
+      ]);
       assert.equal(cleanup.isPending("10.65.0.2"), true);
     }
-    assert.match(cleanup.run(flows).failures[0] ?? "", /gave up after 4 tries/);
+    assert.match(run(cleanup, flows).logs[0] ?? "", /Gave up/);
     assert.equal(cleanup.isPending("10.65.0.2"), false);
   });
 
@@ -34,9 +39,9 @@ describe("FlowCleanup", () => {
     flows.failing = "10.65.0.2";
     const cleanup = new FlowCleanup();
     cleanup.add(["10.65.0.2"]);
-    for (let tries = 1; tries <= 3; tries++) cleanup.run(flows);
+    for (let tries = 1; tries <= 3; tries++) run(cleanup, flows);
     cleanup.add(["10.65.0.2"]);
-    cleanup.run(flows);
+    run(cleanup, flows);
     assert.equal(cleanup.isPending("10.65.0.2"), true);
   });
 
@@ -44,9 +49,9 @@ describe("FlowCleanup", () => {
     const flows = new FakeFlows(new FakeRoutes());
     const cleanup = new FlowCleanup();
     cleanup.add(Array.from({ length: 300 }, (_, i) => `10.65.${i >> 8}.${i & 255}`));
-    cleanup.run(flows);
+    run(cleanup, flows);
     assert.equal(cleanup.size, 44);
-    cleanup.run(flows);
+    run(cleanup, flows);
     assert.equal(cleanup.size, 0);
   });
 });

@@ -1,17 +1,10 @@
-import { messageOf } from "@bulrush/base";
-import type { FlowAccess } from "../../kernel/kernel.ts";
+import type { ApplyContext } from "../../core/reconciler.ts";
 
 /** Tries of one address: the first, and three more. */
 const MAX_TRIES = 4;
 
 /** Addresses of one call: so many that the rest of the dataplane never waits long. */
 const BATCH = 256;
-
-/** What one {@link FlowCleanup.run} did. */
-export interface CleanupResult {
-  /** In words, for the log. Empty: all went well. */
-  readonly failures: readonly string[];
-}
 
 /**
  * Addresses whose last workload has gone, and whose tracked flows have to go too before the next workload gets the
@@ -49,32 +42,21 @@ export class FlowCleanup {
   }
 
   /** Cleans up one batch; the rest waits for the next call. Never throws. */
-  run(flows: FlowAccess): CleanupResult {
+  run(context: ApplyContext): void {
     const batch = [...this.#pending.keys()].slice(0, BATCH);
-    if (batch.length === 0) return { failures: [] };
+    if (batch.length === 0) return;
     try {
       this.#failedLast = false;
-      flows.deleteFlowsOf(batch);
+      context.kernel.conntrack.deleteFlowsOf(batch);
+      for (const address of batch) this.#pending.delete(address);
     } catch (error) {
       this.#failedLast = true;
-      return { failures: this.#failed(batch, messageOf(error)) };
+      context.fail(`delete conntrack entries of ${batch[0]}${batch.length > 1 ? " and other addresses" : ""}`, error);
+      for (const address of batch) this.#pending.set(address, (this.#pending.get(address) ?? 0) + 1);
+      const addresses = batch.filter((address) => this.#pending.get(address) === MAX_TRIES);
+      for (const address of addresses) this.#pending.delete(address);
+      if (addresses.length > 0)
+        context.log("warn", "Gave up deleting conntrack entries; the next workload may inherit them", { addresses });
     }
-    for (const address of batch) this.#pending.delete(address);
-    return { failures: [] };
-  }
-
-  #failed(batch: readonly string[], message: string): string[] {
-    let given = 0;
-    for (const address of batch) {
-      const tries = (this.#pending.get(address) ?? 0) + 1;
-      if (tries < MAX_TRIES) this.#pending.set(address, tries);
-      else {
-        this.#pending.delete(address);
-        given++;
-      }
-    }
-    const what = batch.length === 1 ? `${batch[0]}` : `${batch[0]} and ${batch.length - 1} others`;
-    const end = given > 0 ? `; gave up after ${MAX_TRIES} tries, the next workload may inherit them` : "";
-    return [`Delete flows of ${what}: ${message}${end}`];
   }
 }

@@ -1,6 +1,6 @@
 import type { Route } from "@bulrush/netlink";
+import { isWorkloadInterface } from "../../kernel/interface-names.ts";
 import type { Interfaces } from "../../kernel/interfaces.ts";
-import { isWorkloadInterface } from "./route-ownership.ts";
 
 /** Unknown routes of an interface that we have just met stay this long: its endpoint may not be known yet. */
 const GRACE_MS = 10_000;

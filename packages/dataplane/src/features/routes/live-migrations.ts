@@ -2,12 +2,10 @@ import { messageOf } from "@bulrush/base";
 import { type Cidr, formatAddress, formatCidr, isHostCidr, parseCidr } from "@bulrush/ip";
 import type { AnnouncementWatch } from "@bulrush/netlink";
 import type { DataplaneConfig } from "../../config/dataplane-config.ts";
-import { type DeviceResult, type DeviceWork, NO_DEVICE_WORK } from "../reconciler.ts";
-import type { Kernel, RouteAccess } from "../../kernel/kernel.ts";
+import type { ApplyContext, Reconciler } from "../../core/reconciler.ts";
+import type { WorkloadEndpoints } from "../../core/workload-endpoints.ts";
 import type { Interfaces } from "../../kernel/interfaces.ts";
 import { Listeners } from "../../kernel/listeners.ts";
-import type { WorkloadEndpoints } from "../workload-endpoints.ts";
-import type { LiveMigrationArrival } from "../../api/status.ts";
 
 /** How often the targets of migrations are listened to. */
 const LISTEN_MS = 100;
@@ -34,7 +32,7 @@ type Migration =
  * A start finds by its elevated route that a machine has come already; what is left of time-wait it cuts short.
  * Invariant: a watch is open for targets only, on the interface's present device.
  */
-export class LiveMigrations implements DeviceWork {
+export class LiveMigrations implements Reconciler {
   /** An interface whose routes have another priority now. */
   readonly onChange: Listeners<string> = new Listeners();
   readonly #convergenceMs: number;
@@ -42,7 +40,6 @@ export class LiveMigrations implements DeviceWork {
   readonly #endpoints: WorkloadEndpoints;
   readonly #interfaces: Interfaces;
   readonly #migrations = new Map<string, Migration>();
-  #arrivals: LiveMigrationArrival[] = [];
 
   constructor(config: DataplaneConfig, endpoints: WorkloadEndpoints, interfaces: Interfaces) {
     this.#convergenceMs = config.liveMigrationConvergenceMs;
@@ -58,42 +55,25 @@ export class LiveMigrations implements DeviceWork {
     return kind === undefined || kind === "unheard" ? "normal" : kind === "target" ? "none" : "elevated";
   }
 
-  /** The machines that have come since the last call. */
-  takeArrivals(): readonly LiveMigrationArrival[] {
-    const arrivals = this.#arrivals;
-    this.#arrivals = [];
-    return arrivals;
-  }
-
-  queueResync(): void {
-    // Nothing of it is in the kernel.
-  }
-
-  apply(access: RouteAccess, nowMs: number, kernel: Pick<Kernel, "openAnnouncementWatch">): DeviceResult {
-    if (this.#migrations.size === 0) return NO_DEVICE_WORK;
-    const warnings: string[] = [];
-    let againAtMs: number | undefined;
-    const again = (atMs: number): void => {
-      againAtMs = Math.min(againAtMs ?? atMs, atMs);
-    };
+  apply(context: ApplyContext): void {
+    const { nowMs } = context;
     for (const [name, migration] of this.#migrations)
       if (migration.kind === "target") {
-        again(nowMs + LISTEN_MS);
-        const heard = this.#listen(name, migration, access, kernel, warnings);
+        context.requeueAt(nowMs + LISTEN_MS);
+        const heard = this.#listen(name, migration, context);
         if (heard === "nothing") continue;
         migration.watch?.close();
         this.#migrations.set(name, { kind: heard === "the machine" ? "live" : "unheard" });
-        if (heard === "the machine") this.#noteArrival(name);
+        if (heard === "the machine") this.#noteArrival(name, context);
         this.onChange.notify(name);
-        again(nowMs);
+        context.requeueAt(nowMs);
       } else if (migration.kind === "time-wait") {
         migration.untilMs ??= nowMs + this.#convergenceMs;
-        again(Math.max(nowMs, migration.untilMs));
+        context.requeueAt(Math.max(nowMs, migration.untilMs));
         if (nowMs < migration.untilMs) continue;
         this.#migrations.delete(name);
         this.onChange.notify(name);
       }
-    return { ...NO_DEVICE_WORK, warnings, againAtMs };
   }
 
   /** Closes what is open. */
@@ -103,17 +83,17 @@ export class LiveMigrations implements DeviceWork {
   }
 
   /** An earlier process has heard the machine: it wrote routes that only one that has come gets. */
-  #hasElevatedRoute(name: string, device: number, access: RouteAccess, warnings: string[]): boolean {
+  #hasElevatedRoute(name: string, device: number, context: ApplyContext): boolean {
     const nets = new Set(this.#addressesOf(name).map(formatCidr));
     try {
-      return access
+      return context.kernel.routes
         .routes({ device })
         .some(
           ({ destination, metric }) =>
             nets.has(destination) && metric === this.#elevated[destination.includes(":") ? 6 : 4],
         );
     } catch (error) {
-      warnings.push(`List routes of ${name}, to which a machine moves: ${messageOf(error)}`);
+      context.log("warn", `List routes of ${name}, to which a machine moves: ${messageOf(error)}`);
       return false;
     }
   }
@@ -126,11 +106,11 @@ export class LiveMigrations implements DeviceWork {
     });
   }
 
-  #noteArrival(name: string): void {
+  #noteArrival(name: string, { messages }: ApplyContext): void {
     const workload = this.#endpoints.ownerOf(name);
     if (workload === undefined) return;
     const addresses = this.#addressesOf(name).map((cidr) => formatAddress(cidr));
-    this.#arrivals.push({ msg: "LiveMigrationArrival", id: workload.id, addresses });
+    messages.push({ msg: "LiveMigrationArrival", id: workload.id, addresses });
   }
 
   #noteRole(name: string): void {
@@ -154,9 +134,7 @@ export class LiveMigrations implements DeviceWork {
   #listen(
     name: string,
     target: Extract<Migration, { kind: "target" }>,
-    access: RouteAccess,
-    kernel: Pick<Kernel, "openAnnouncementWatch">,
-    warnings: string[],
+    context: ApplyContext,
   ): "nothing" | "the machine" | "cannot" {
     const device = this.#interfaces.get(name)?.index;
     if (device !== target.device) {
@@ -168,14 +146,15 @@ export class LiveMigrations implements DeviceWork {
     if (target.device === undefined) {
       target.device = device;
       try {
-        target.watch = kernel.openAnnouncementWatch(device);
+        target.watch = context.kernel.openAnnouncementWatch(device);
       } catch (error) {
-        warnings.push(
+        context.log(
+          "warn",
           `Listen for the machine that moves to ${name} (needs NET_RAW), its routes are made at once: ${messageOf(error)}`,
         );
         return "cannot";
       }
-      if (this.#hasElevatedRoute(name, device, access, warnings)) return "the machine";
+      if (this.#hasElevatedRoute(name, device, context)) return "the machine";
     }
     return target.watch?.heard() === true ? "the machine" : "nothing";
   }

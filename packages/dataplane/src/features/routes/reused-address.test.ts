@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { beforeEach, describe, it } from "node:test";
 import { Interfaces } from "../../kernel/interfaces.ts";
+import { runApply } from "../../testing/apply.ts";
 import { FakeRoutes } from "../../testing/fake-routes.ts";
 import type { RouteTarget } from "./route-class.ts";
 import { RouteTable } from "./route-table.ts";
@@ -35,10 +36,12 @@ describe("RouteTable.release()", () => {
   };
   /** The addresses that are free now; routes are written after it. */
   const round = (): readonly string[] => {
-    const { freed } = table.release(kernel, nowMs);
-    table.apply(kernel, nowMs, () => false);
+    const freed = table.release(context());
+    table.apply(context(), () => false);
     return freed;
   };
+
+  const context = () => runApply({ routes: kernel }, () => undefined, nowMs);
 
   beforeEach(() => {
     kernel = new FakeRoutes();
@@ -56,16 +59,16 @@ describe("RouteTable.release()", () => {
   it("R15: frees an address that moves to another interface, and has deleted its route before it says so", () => {
     table.setRoutes("local-workload", "cali1", []);
     table.setRoutes("local-workload", "cali2", [route()]);
-    assert.deepEqual(table.release(kernel, nowMs).freed, [ADDRESS]);
+    assert.deepEqual(table.release(context()), [ADDRESS]);
     assert.deepEqual(kernel.listing(), []);
-    table.apply(kernel, nowMs, () => false);
+    table.apply(context(), () => false);
     assert.deepEqual(kernel.listing(), [`${ADDRESS}/32 dev cali2 proto 3 metric 1024`]);
   });
 
   it("tells of a freed address with the next round, when the write that freed it has lost its answer", () => {
     table.setRoutes("local-workload", "cali1", []);
     kernel.loseAnswers = true;
-    assert.throws(() => table.release(kernel, nowMs));
+    assert.throws(() => table.release(context()));
     kernel.loseAnswers = false;
     assert.deepEqual(round(), [ADDRESS]);
     assert.deepEqual(round(), []);
@@ -164,8 +167,8 @@ describe("RouteTable.release()", () => {
   it("R14: does not route an address that is held, routes others, and makes up for it later", () => {
     table.setRoutes("local-workload", "cali1", []);
     table.setRoutes("local-workload", "cali2", [route(), route({ destination: "10.65.0.3/32" })]);
-    table.release(kernel, nowMs);
-    table.apply(kernel, nowMs, (address) => address === ADDRESS);
+    table.release(context());
+    table.apply(context(), (address) => address === ADDRESS);
     assert.deepEqual(kernel.listing(), ["10.65.0.3/32 dev cali2 proto 3 metric 1024"]);
     assert.deepEqual(round(), []);
     assert.equal(kernel.listing().length, 2);
@@ -175,9 +178,9 @@ describe("RouteTable.release()", () => {
     table.setRoutes("local-workload", "cali2", [route()]);
     unlink(5, "cali1");
     unlink(6, "cali2");
-    table.release(kernel, nowMs);
+    table.release(context());
     link(8, "cali2");
-    table.apply(kernel, nowMs, () => false);
+    table.apply(context(), () => false);
     assert.deepEqual(kernel.listing(), []);
     assert.deepEqual(round(), [ADDRESS]);
     assert.equal(kernel.listing().length, 1);

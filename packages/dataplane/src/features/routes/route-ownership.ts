@@ -1,8 +1,9 @@
 import type { Route } from "@bulrush/netlink";
-import { IPIP_DEVICE } from "../overlay/ipip-device.ts";
-import { VXLAN_DEVICE } from "../overlay/vxlan-device.ts";
+import { IPIP_DEVICE, isWorkloadInterface, VXLAN_DEVICE } from "../../kernel/interface-names.ts";
 import type { Interfaces } from "../../kernel/interfaces.ts";
-import { OWN_PROTOCOL } from "./own-protocol.ts";
+
+/** Marks routes, routing rules and addresses as ours (rtm_protocol, FRA_PROTOCOL, IFA_PROTO). */
+export const OWN_PROTOCOL = 80;
 
 /** RTPROT_KERNEL: routes that come with an address. */
 const KERNEL_PROTOCOL = 2;
@@ -29,11 +30,6 @@ export interface RouteOwnership {
   readonly clusterRoutes?: { readonly ipip: boolean };
   /** The workload on this interface tells the host's BGP daemon of its own networks: that one's routes stay. */
   readonly isBgpPeer?: (interfaceName: string) => boolean;
-}
-
-/** True for workload interfaces. */
-export function isWorkloadInterface(name: string, prefixes: readonly string[]): boolean {
-  return prefixes.some((prefix) => name.startsWith(prefix));
 }
 
 /** True if the route's protocol alone identifies it as written by the dataplane. */

@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
 import { beforeEach, describe, it } from "node:test";
 import type { Route, RouteOperation } from "@bulrush/netlink";
+import type { ApplyContext } from "../../core/reconciler.ts";
 import { Interfaces } from "../../kernel/interfaces.ts";
+import { runApply } from "../../testing/apply.ts";
 import { FakeRoutes } from "../../testing/fake-routes.ts";
 import type { RouteTarget } from "./route-class.ts";
 import { RouteTable } from "./route-table.ts";
@@ -35,17 +37,13 @@ describe("RouteTable", () => {
   };
 
   /** Release and apply, with nothing held. */
-  const round = (
-    nowMs: number,
-  ): { writes: number; drift: number; failures: string[]; againAtMs: number | undefined } => {
-    const released = table.release(kernel, nowMs);
-    const { againAtMs, failures, writes } = table.apply(kernel, nowMs, () => false);
-    return {
-      writes: released.writes + writes,
-      drift: released.drift.length,
-      failures: [...released.failures, ...failures],
-      againAtMs,
+  const round = (nowMs: number) => {
+    const step = (context: ApplyContext): void => {
+      table.release(context);
+      table.apply(context, () => false);
     };
+    const { counters, failures, requeueAtMs } = runApply({ routes: kernel }, step, nowMs);
+    return { writes: counters.routeWrites, drift: counters.drift.route, failures, requeueAtMs };
   };
 
   beforeEach(() => {
@@ -113,11 +111,11 @@ describe("RouteTable", () => {
   it("R5: leaves an unknown route on a new workload interface for 10 s, and says when to come back", () => {
     link(5, "cali1");
     kernel.putRoute({ destination: "10.65.0.9/32", device: 5, protocol: 3, metric: 0 });
-    assert.equal(round(1000).againAtMs, 11_000);
-    assert.equal(round(10_999).againAtMs, 11_000);
+    assert.equal(round(1000).requeueAtMs, 11_000);
+    assert.equal(round(10_999).requeueAtMs, 11_000);
     assert.equal(kernel.listing().length, 1);
     assert.deepEqual(kernel.writes, []);
-    assert.equal(round(11_000).againAtMs, undefined);
+    assert.equal(round(11_000).requeueAtMs, undefined);
     assert.deepEqual(kernel.listing(), []);
   });
 

@@ -1,8 +1,10 @@
+import type { Family } from "@bulrush/ip";
 import { hasErrno, isNotFound, type NetlinkError, type Route } from "@bulrush/netlink";
 import type { DriftItem } from "../../api/drift-report.ts";
-import type { RouteAccess } from "../../kernel/kernel.ts";
+import type { ApplyContext } from "../../core/reconciler.ts";
+import { isWorkloadInterface } from "../../kernel/interface-names.ts";
 import type { Interfaces } from "../../kernel/interfaces.ts";
-import type { Family } from "../policy/render/statements.ts";
+import type { RouteAccess } from "../../kernel/kernel.ts";
 import { AddressOwners, singleAddress } from "./address-owners.ts";
 import { InterfaceGrace } from "./interface-grace.ts";
 import { sameRoute, selectorOf, toRoute } from "./kernel-route.ts";
@@ -15,7 +17,7 @@ import {
   type Winner,
 } from "./route-candidates.ts";
 import type { RouteClass, RouteTarget } from "./route-class.ts";
-import { isOwnRoute, isWorkloadInterface, type RouteOwnership } from "./route-ownership.ts";
+import { isOwnRoute, type RouteOwnership } from "./route-ownership.ts";
 
 /** RT_TABLE_MAIN. */
 const MAIN_TABLE = 254;
@@ -25,27 +27,6 @@ const IPV6_DEFAULT_METRIC = 1024;
 
 /** Errors of a write that only mean that the interface is down or gone by now. */
 const INTERFACE_WENT = ["ENETDOWN", "ENODEV", "ENXIO", "ENETUNREACH"] as const;
-
-/** What one {@link RouteTable.release} did. */
-export interface ReleaseResult {
-  /** Addresses that a workload had until now: their flows have to go before the addresses are routed again. */
-  readonly freed: readonly string[];
-  readonly writes: number;
-  /** Routes found other than wanted, beside what was to be written anyway. */
-  readonly drift: readonly DriftItem[];
-  readonly failures: readonly string[];
-}
-
-/** What one {@link RouteTable.apply} did. */
-export interface RouteResult {
-  readonly writes: number;
-  /** In words, for the log. Empty: all is well. */
-  readonly failures: readonly string[];
-  /** What cannot be had though nothing failed, each told once. */
-  readonly warnings: readonly string[];
-  /** When to call again although nothing changed: the end of a grace period. */
-  readonly againAtMs: number | undefined;
-}
 
 /**
  * The routes of one family in the main table: what is wanted, and what the kernel has of ours. Other people's routes are
@@ -70,7 +51,7 @@ export class RouteTable {
   /** Keys that are dirty because the kernel refused the last write of them. */
   readonly #refused = new Set<RouteKey>();
   /** Freed addresses that nobody has been told of yet: the write that freed them has lost its answer. */
-  #freed: string[] = [];
+  readonly #freed: string[] = [];
   /** Interfaces that were told of because IPv6 is off there. */
   readonly #withoutIpv6 = new Set<string>();
   #resyncNeeded = true;
@@ -162,10 +143,13 @@ export class RouteTable {
   /**
    * Lists what has to be listed, and deletes the routes of addresses that their workloads have no more. Throws when a
    * listing fails, or when it is not known which writes were done; the next call then lists everything.
+   *
+   * @returns The released addresses, whose conntrack entries must be deleted before they are routed again.
    */
-  release(access: RouteAccess, nowMs: number): ReleaseResult {
+  release(context: ApplyContext): readonly string[] {
+    const { kernel, nowMs } = context;
     this.#grace.note(nowMs, (name) => this.#candidates.keysOf(name).next().done !== true);
-    const drift = [...this.#refresh(access), ...this.#noticed.map(({ item }) => item)];
+    context.repaired([...this.#refresh(kernel.routes), ...this.#noticed.map(({ item }) => item)]);
     this.#noticed = [];
     const deletes = new Writes();
     for (const key of this.#dirty) {
@@ -180,10 +164,8 @@ export class RouteTable {
         if (route !== undefined) deletes.add(other, { kind: "delete-route", route: selectorOf(route) });
       }
     }
-    const { failures } = this.#write(access, deletes);
-    const freed = this.#freed;
-    this.#freed = [];
-    return { freed, writes: deletes.operations.length, drift, failures };
+    this.#write(context, deletes);
+    return this.#freed.splice(0);
   }
 
   /**
@@ -212,7 +194,7 @@ export class RouteTable {
    * Makes the kernel's routes what is wanted, but for addresses that are held. Throws when it is not known which writes
    * were done; the next {@link release} then lists everything, and what was to be written is tried again.
    */
-  apply(access: RouteAccess, nowMs: number, isHeld: (address: string) => boolean): RouteResult {
+  apply(context: ApplyContext, isHeld: (address: string) => boolean): void {
     const kept = new Set<RouteKey>();
     const graced = new Set<RouteKey>();
     const deletes = new Writes();
@@ -222,7 +204,7 @@ export class RouteTable {
       const wanted = winner === undefined ? undefined : toRoute(winner);
       const present = this.#kernel.get(key);
       if (wanted === undefined && present !== undefined) {
-        if (this.#grace.has(present, nowMs)) graced.add(key);
+        if (this.#grace.has(present, context.nowMs)) graced.add(key);
         else deletes.add(key, { kind: "delete-route", route: selectorOf(present) });
       } else if (winner !== undefined && this.#mustWait(winner, isHeld)) kept.add(key);
       else if (wanted !== undefined && (present === undefined || !sameRoute(wanted, present))) {
@@ -236,27 +218,21 @@ export class RouteTable {
     this.#refused.clear();
     for (const key of [...graced, ...kept]) this.#dirty.add(key);
     deletes.append(writes);
-    const { failures, warnings } = this.#write(access, deletes);
-    return {
-      writes: deletes.operations.length,
-      failures,
-      warnings,
-      againAtMs: this.#grace.firstEndMs([...graced].map((key) => this.#kernel.get(key))),
-    };
+    this.#write(context, deletes);
+    context.requeueAt(this.#grace.firstEndMs([...graced].map((key) => this.#kernel.get(key))));
   }
 
-  #write(access: RouteAccess, { keys, operations }: Writes): Pick<RouteResult, "failures" | "warnings"> {
-    if (operations.length === 0) return { failures: [], warnings: [] };
+  #write(context: ApplyContext, { keys, operations }: Writes): void {
+    if (operations.length === 0) return;
     const failed = new Map<number, NetlinkError>();
     try {
-      for (const { error, index } of access.apply(operations)) failed.set(index, error);
+      for (const { error, index } of context.kernel.routes.apply(operations)) failed.set(index, error);
     } catch (error) {
       for (const key of keys) this.#dirty.add(key);
       this.#resyncNeeded = true;
       throw error;
     }
-    const failures: string[] = [];
-    const warnings: string[] = [];
+    context.counters.routeWrites += operations.length;
     for (const [index, operation] of operations.entries()) {
       const key = keys[index] ?? "";
       const error = failed.get(index);
@@ -270,15 +246,15 @@ export class RouteTable {
           // The monitor will tell; until then there is nothing to be done about it.
           if (name !== undefined) this.#rescan.add(name);
         } else if (this.#isIpv6Off(operation, error) && name !== undefined) {
-          if (!this.#withoutIpv6.has(name)) warnings.push(`No route to ${destination} by ${name}: ${error.message}`);
+          if (!this.#withoutIpv6.has(name))
+            context.log("warn", `No route to ${destination} by ${name}: ${error.message}`);
           this.#withoutIpv6.add(name);
         } else {
-          failures.push(`${operation.kind} ${destination}: ${error.message}`);
+          context.fail(`update route ${destination}`, error);
           this.#resyncNeeded = true;
         }
       }
     }
-    return { failures, warnings };
   }
 
   /** disable_ipv6 of the interface: somebody's wish. It is tried again with each round. */

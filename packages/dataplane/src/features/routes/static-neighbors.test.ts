@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { beforeEach, describe, it } from "node:test";
 import { Interfaces } from "../../kernel/interfaces.ts";
+import { runApply } from "../../testing/apply.ts";
 import { FakeRoutes } from "../../testing/fake-routes.ts";
 import { StaticNeighbours } from "./static-neighbors.ts";
 
@@ -11,6 +12,7 @@ describe("StaticNeighbours.apply()", () => {
   let interfaces: Interfaces;
   let neighbours: StaticNeighbours;
 
+  const apply = () => runApply({ routes: kernel }, (context) => neighbours.apply(context));
   const link = (index: number, name: string, up = true): void => {
     kernel.setLink(index, name, up);
     interfaces.put(name, { name, index, up, mtu: 1500, addresses: new Set() });
@@ -25,24 +27,24 @@ describe("StaticNeighbours.apply()", () => {
 
   it("writes an entry once the interface is up, and again after it flapped", () => {
     neighbours.set("cali1", new Map([["10.65.0.2", MAC]]));
-    neighbours.apply(kernel);
+    apply();
     assert.deepEqual(kernel.neighbourListing(), []);
     link(5, "cali1");
-    neighbours.apply(kernel);
+    apply();
     assert.deepEqual(kernel.neighbourListing(), [`10.65.0.2 dev cali1 ${MAC}`]);
     link(5, "cali1", false);
     link(5, "cali1");
-    neighbours.apply(kernel);
+    apply();
     assert.deepEqual(kernel.neighbourListing(), [`10.65.0.2 dev cali1 ${MAC}`]);
   });
 
   it("R16: restores an entry that was wiped, at the next listing", () => {
     link(5, "cali1");
     neighbours.set("cali1", new Map([["10.65.0.2", MAC]]));
-    neighbours.apply(kernel);
+    apply();
     kernel.apply([{ kind: "delete-neighbour", neighbour: { device: 5, address: "10.65.0.2" } }]);
     neighbours.queueResync();
-    assert.equal(neighbours.apply(kernel).drift.length, 1);
+    assert.equal(apply().repair.items.length, 1);
     assert.deepEqual(kernel.neighbourListing(), [`10.65.0.2 dev cali1 ${MAC}`]);
   });
 
@@ -53,7 +55,7 @@ describe("StaticNeighbours.apply()", () => {
     ]);
     const before = kernel.writes.length;
     neighbours.set("cali1", new Map([["10.65.0.2", MAC.toUpperCase()]]));
-    neighbours.apply(kernel);
+    apply();
     assert.equal(kernel.writes.length, before);
   });
 
@@ -61,35 +63,35 @@ describe("StaticNeighbours.apply()", () => {
     link(5, "cali1");
     kernel.apply([{ kind: "replace-neighbour", neighbour: { device: 5, address: "10.9.9.9", mac: MAC, state: 0x80 } }]);
     neighbours.set("cali1", new Map([["10.65.0.2", MAC]]));
-    neighbours.apply(kernel);
+    apply();
     neighbours.set("cali1", new Map());
-    neighbours.apply(kernel);
+    apply();
     assert.deepEqual(kernel.neighbourListing(), [`10.9.9.9 dev cali1 ${MAC}`]);
   });
 
   it("goes on with a removal that failed, or whose answer was lost", () => {
     link(5, "cali1");
     neighbours.set("cali1", new Map([["10.65.0.2", MAC]]));
-    neighbours.apply(kernel);
+    apply();
     neighbours.set("cali1", new Map());
     kernel.failWritesOf = "10.65.0.2";
-    assert.equal(neighbours.apply(kernel).failures.length, 1);
+    assert.equal(apply().failures.length, 1);
     kernel.loseAnswers = true;
-    assert.throws(() => neighbours.apply(kernel));
+    assert.throws(() => apply());
     Object.assign(kernel, { loseAnswers: false, failWritesOf: undefined });
-    neighbours.apply(kernel);
+    apply();
     assert.deepEqual(kernel.neighbourListing(), []);
   });
 
   it("writes anew for an interface that has come back with another index", () => {
     link(5, "cali1");
     neighbours.set("cali1", new Map([["10.65.0.2", MAC]]));
-    neighbours.apply(kernel);
+    apply();
     kernel.removeLink(5);
     kernel.setLink(9, "cali1");
     interfaces.put("cali1", { name: "cali1", index: 9, up: true, mtu: 1500, addresses: new Set() });
     neighbours.queueResync();
-    neighbours.apply(kernel);
+    apply();
     assert.deepEqual(kernel.neighbourListing(), [`10.65.0.2 dev cali1 ${MAC}`]);
   });
 });

@@ -1,7 +1,8 @@
 import { hasErrno, isNotFound, type Neighbour, type RouteOperation } from "@bulrush/netlink";
 import type { DriftItem } from "../../api/drift-report.ts";
-import type { RouteAccess } from "../../kernel/kernel.ts";
+import type { ApplyContext } from "../../core/reconciler.ts";
 import type { Interfaces } from "../../kernel/interfaces.ts";
+import type { RouteAccess } from "../../kernel/kernel.ts";
 
 /** NUD_PERMANENT (linux/neighbour.h). */
 export const PERMANENT = 0x80;
@@ -10,12 +11,6 @@ interface Entry {
   readonly interfaceName: string;
   readonly address: string;
   readonly mac: string;
-}
-
-export interface NeighbourResult {
-  readonly writes: number;
-  readonly drift: readonly DriftItem[];
-  readonly failures: readonly string[];
 }
 
 /**
@@ -65,9 +60,9 @@ export class StaticNeighbours {
    * Writes what is missing or different, and removes what we wrote and nobody wants. Throws when a listing fails, or when
    * it is not known which writes were done; what was to be done is tried again at the next call.
    */
-  apply(access: RouteAccess): NeighbourResult {
-    if (!this.#stale) return { writes: 0, drift: [], failures: [] };
-    const drift = this.#resyncNeeded ? this.#resync(access) : [];
+  apply(context: ApplyContext): void {
+    if (!this.#stale) return;
+    if (this.#resyncNeeded) context.repaired(this.#resync(context.kernel.routes));
     const operations: RouteOperation[] = [];
     const keys: string[] = [];
     for (const [key, { entry, device }] of this.#written)
@@ -87,14 +82,14 @@ export class StaticNeighbours {
       operations.push({ kind: "replace-neighbour", neighbour });
       keys.push(key);
     }
-    const failures = operations.length === 0 ? [] : this.#write(access, operations, keys);
-    this.#stale = failures.length > 0;
-    return { writes: operations.length, drift, failures };
+    this.#stale = operations.length > 0 && !this.#write(context, operations, keys);
   }
 
-  #write(access: RouteAccess, operations: readonly RouteOperation[], keys: readonly string[]): string[] {
-    const errors = new Map(access.apply(operations).map(({ index, error }) => [index, error]));
-    const failures: string[] = [];
+  /** Returns false if an operation must be retried. */
+  #write(context: ApplyContext, operations: readonly RouteOperation[], keys: readonly string[]): boolean {
+    const errors = new Map(context.kernel.routes.apply(operations).map(({ index, error }) => [index, error]));
+    const earlierFailures = context.failures.length;
+    context.counters.routeWrites += operations.length;
     for (const [i, operation] of operations.entries()) {
       const error = errors.get(i);
       const key = keys[i] ?? "";
@@ -104,9 +99,9 @@ export class StaticNeighbours {
       else if (operation.kind === "replace-neighbour" && error === undefined && entry !== undefined)
         this.#written.set(key, { entry, device: operation.neighbour.device });
       else if (error !== undefined && !done && !hasErrno(error, "ENETDOWN"))
-        failures.push(`${operation.kind} ${key}: ${error.message}`);
+        context.fail(`update neighbor ${key}`, error);
     }
-    return failures;
+    return context.failures.length === earlierFailures;
   }
 
   /** Takes over what is there as wanted already, and forgets what is gone. */

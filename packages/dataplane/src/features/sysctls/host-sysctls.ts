@@ -1,7 +1,9 @@
 import { messageOf } from "@bulrush/base";
 import type { DriftItem } from "../../api/drift-report.ts";
-import type { RouteAccess, Sysctls } from "../../kernel/kernel.ts";
-import { sysctlDrift, type SysctlsResult } from "./sysctl-drift.ts";
+import type { Log } from "../../api/handle.ts";
+import type { ApplyContext, Reconciler } from "../../core/reconciler.ts";
+import type { Kernel, Sysctls } from "../../kernel/kernel.ts";
+import { sysctlDrift } from "./sysctl-drift.ts";
 
 /** Settings of the whole host without which it forwards nothing, or counts nothing. */
 const FORWARDING = { 4: "net/ipv4/ip_forward", 6: "net/ipv6/conf/all/forwarding" } as const;
@@ -22,10 +24,10 @@ const SIGNS: readonly (readonly [path: string, consequence: string])[] = [
 ];
 
 /** Makes a router of this host, and keeps it one. */
-export class HostSysctls {
+export class HostSysctls implements Reconciler {
   readonly #settings: readonly { readonly path: string; readonly value: string }[];
   readonly #ipv6Support: boolean;
-  readonly #told = new Set<string>();
+  readonly #warned = new Set<string>();
   /** Why a setting could not be set, by path. */
   readonly #refused = new Map<string, string>();
   #isDue = true;
@@ -45,20 +47,11 @@ export class HostSysctls {
   }
 
   /**
-   * To be called before {@link apply}. Where an interface is told to forward IPv6, the kernel takes the default routes
+   * Must precede forwarding. Where an interface is told to forward IPv6, the kernel takes the default routes
    * away that a router has announced to this host, and hears of no others: but on interfaces whose accept_ra is 2. Those
    * that have such a route get that.
    */
-  keepAnnouncedRoutes(
-    sysctls: Sysctls,
-    routes: Pick<RouteAccess, "links" | "routes">,
-    onWarning: (message: string) => void,
-  ): void {
-    if (!this.#isDue || !this.#ipv6Support) return;
-    const tell = (problem: string): void => {
-      if (!this.#told.has(problem)) onWarning(problem);
-      this.#told.add(problem);
-    };
+  #keepAnnouncedRoutes({ routes, sysctls }: Kernel, log: Log): void {
     try {
       const announced = routes
         .routes({ family: 6, protocol: ANNOUNCED_PROTOCOL })
@@ -69,50 +62,54 @@ export class HostSysctls {
         const path = `net/ipv6/conf/${name}/accept_ra`;
         if (!devices.has(index) || sysctls.read(path) !== "1") continue;
         sysctls.write(path, "2");
-        tell(`Set ${path} to 2: this host would lose its default route of IPv6 as it forwards packets`);
+        this.#warnOnce(log, `Set ${path} to 2: this host would lose its default route of IPv6 as it forwards packets`);
       }
     } catch (error) {
-      tell(`Keep announced default routes of IPv6: ${messageOf(error)}`);
+      this.#warnOnce(log, `Keep announced default routes of IPv6: ${messageOf(error)}`);
     }
   }
 
   /** What cannot be set is told once and is no failure: the host may be set up otherwise. */
-  apply(sysctls: Sysctls, onWarning: (message: string) => void): SysctlsResult {
-    if (!this.#isDue) return { failures: [], drift: [] };
-    const drift: DriftItem[] = [];
-    if (this.#isFirst) this.#nameMissing(sysctls, onWarning);
+  apply(context: ApplyContext): void {
+    if (!this.#isDue) return;
+    const { kernel, log } = context;
+    const { sysctls } = kernel;
+    if (this.#ipv6Support) this.#keepAnnouncedRoutes(kernel, log);
+    if (this.#isFirst) this.#nameMissing(sysctls, log);
     for (const setting of this.#settings) {
       try {
         const items = sysctlDrift(sysctls, [setting]);
         this.#refused.delete(setting.path);
         if (items.length === 0) continue;
         sysctls.write(setting.path, setting.value);
-        if (!this.#isFirst) drift.push(...items);
+        if (!this.#isFirst) context.repaired(items);
       } catch (error) {
         const why = messageOf(error);
         this.#refused.set(setting.path, why);
-        const problem = `Set ${setting.path} to ${setting.value}: ${why}`;
-        if (!this.#told.has(problem)) onWarning(problem);
-        this.#told.add(problem);
+        this.#warnOnce(log, `Failed to set ${setting.path} to ${setting.value}: ${why}`);
       }
     }
     this.#isFirst = false;
     this.#isDue = false;
-    return { failures: [], drift };
+  }
+
+  #warnOnce(log: Log, message: string): void {
+    if (!this.#warned.has(message)) log("warn", message);
+    this.#warned.add(message);
   }
 
   /** After the first rules, which ask for connection tracking. */
-  #nameMissing(sysctls: Sysctls, onWarning: (message: string) => void): void {
+  #nameMissing(sysctls: Sysctls, log: Log): void {
     for (const [path, consequence] of SIGNS)
       try {
-        if (sysctls.read(path) === undefined) onWarning(`This kernel has ${consequence}`);
+        if (sysctls.read(path) === undefined) log("warn", `This kernel has ${consequence}`);
       } catch (error) {
-        onWarning(`Read ${path}: ${messageOf(error)}`);
+        log("warn", `Read ${path}: ${messageOf(error)}`);
       }
   }
 
   /** What is other than meant at the moment, with the reason where it stays so. Throws when it cannot be read. */
-  inspect(sysctls: Sysctls): DriftItem[] {
+  inspect({ sysctls }: Kernel): DriftItem[] {
     if (this.#isFirst) return [];
     return sysctlDrift(sysctls, this.#settings).map((item) => {
       const why = this.#refused.get(item.name);

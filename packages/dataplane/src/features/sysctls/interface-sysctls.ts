@@ -1,10 +1,11 @@
 import { hasCode, messageOf } from "@bulrush/base";
-import type { DataplaneConfig } from "../../config/dataplane-config.ts";
 import type { DriftItem } from "../../api/drift-report.ts";
-import type { Sysctls } from "../../kernel/kernel.ts";
+import type { DataplaneConfig } from "../../config/dataplane-config.ts";
+import type { ApplyContext, Reconciler } from "../../core/reconciler.ts";
+import type { LocalWorkload, WorkloadEndpoints } from "../../core/workload-endpoints.ts";
 import type { Interfaces } from "../../kernel/interfaces.ts";
-import type { LocalWorkload, WorkloadEndpoints } from "../workload-endpoints.ts";
-import { sysctlDrift, type SysctlsResult } from "./sysctl-drift.ts";
+import type { Kernel, Sysctls } from "../../kernel/kernel.ts";
+import { sysctlDrift } from "./sysctl-drift.ts";
 
 /** A kernel setting of one interface. */
 interface Setting {
@@ -20,7 +21,7 @@ interface Setting {
  *
  * Invariant: `#configured` has the index under which an interface was configured without an error.
  */
-export class InterfaceSysctls {
+export class InterfaceSysctls implements Reconciler {
   readonly #config: DataplaneConfig;
   readonly #endpoints: WorkloadEndpoints;
   readonly #interfaces: Interfaces;
@@ -51,7 +52,7 @@ export class InterfaceSysctls {
   }
 
   /** What is other than meant at the moment, of interfaces that were configured. Throws when it cannot be read. */
-  inspect(sysctls: Sysctls): DriftItem[] {
+  inspect({ sysctls }: Kernel): DriftItem[] {
     return [...this.#configured.keys()].flatMap((name) => this.#differences(name, sysctls));
   }
 
@@ -77,15 +78,13 @@ export class InterfaceSysctls {
   }
 
   /** Configures what is new, or was changed. */
-  apply(sysctls: Sysctls, onWarning: (message: string) => void): SysctlsResult {
-    const failures: string[] = [];
-    const drift: DriftItem[] = [];
+  apply(context: ApplyContext): void {
     if (this.#isResync)
       try {
-        drift.push(...this.#readBack(sysctls));
+        context.repaired(this.#readBack(context.kernel.sysctls));
         this.#isResync = false;
       } catch (error) {
-        failures.push(`Read settings of interfaces: ${messageOf(error)}`);
+        context.fail("read interface sysctls", error);
       }
     for (const name of this.#dirty) {
       const known = this.#interfaces.get(name);
@@ -94,26 +93,20 @@ export class InterfaceSysctls {
         this.#configured.delete(name);
         this.#dirty.delete(name);
       } else if (this.#configured.get(name) === known.index) this.#dirty.delete(name);
-      else if (this.#configure(name, workload, sysctls, failures, onWarning)) {
+      else if (this.#configure(name, workload, context)) {
         this.#configured.set(name, known.index);
         this.#dirty.delete(name);
       }
     }
-    return { failures, drift };
   }
 
-  #configure(
-    name: string,
-    workload: LocalWorkload,
-    sysctls: Sysctls,
-    failures: string[],
-    onWarning: (message: string) => void,
-  ): boolean {
+  #configure(name: string, workload: LocalWorkload, context: ApplyContext): boolean {
+    const { sysctls } = context.kernel;
     let settings: readonly Setting[];
     try {
       settings = this.#settings(name, workload, sysctls);
     } catch (error) {
-      failures.push(`Read settings for ${name}: ${messageOf(error)}`);
+      context.fail(`read the sysctls of ${name}`, error);
       return false;
     }
     for (const { optional, path, value } of settings) {
@@ -124,10 +117,10 @@ export class InterfaceSysctls {
       } catch (error) {
         // It went between the two. Its end comes as an event; until then the endpoint is down.
         if (hasCode(error, "ENOENT")) return false;
-        const message = `Set ${path} to ${value}: ${messageOf(error)}`;
-        if (optional === true) onWarning(message);
+        if (optional === true)
+          context.log("warn", "Failed to set an optional sysctl", { path, value, error: messageOf(error) });
         else {
-          failures.push(message);
+          context.fail(`set ${path} to ${value}`, error);
           return false;
         }
       }

@@ -1,14 +1,6 @@
 import type { DriftItem } from "../../api/drift-report.ts";
 import type { Sysctls } from "../../kernel/kernel.ts";
 
-/** What one round of settings did. */
-export interface SysctlsResult {
-  /** In words. What they are about is tried again at the next call. */
-  readonly failures: readonly string[];
-  /** What somebody had changed since. */
-  readonly drift: readonly DriftItem[];
-}
-
 /** Settings that have another value than meant. One that does not exist is none: its interface or family is not there. */
 export function sysctlDrift(
   sysctls: Sysctls,

@@ -1,3 +1,4 @@
+import { type Family, parseCidr } from "@bulrush/ip";
 import type {
   InterfaceAddress,
   Link,
@@ -8,10 +9,8 @@ import type {
   WireguardDevice,
   WireguardPeerChange,
 } from "@bulrush/netlink";
-import { parseCidr } from "@bulrush/ip";
-import type { Family } from "../policy/render/statements.ts";
+import { OWN_PROTOCOL } from "../routes/route-ownership.ts";
 import type { WireguardHost, WireguardPlan } from "./wireguard-hosts.ts";
-import { OWN_PROTOCOL } from "../routes/own-protocol.ts";
 
 /** RT_TABLE_UNSPEC, RT_TABLE_DEFAULT, RT_TABLE_MAIN and RT_TABLE_LOCAL. */
 const KERNEL_TABLES: ReadonlySet<number> = new Set([0, 253, 254, 255]);

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { test } from "node:test";
+import type { Family } from "@bulrush/ip";
 import { openRouteConnection, type Route, type RouteConnection } from "@bulrush/netlink";
 import { kernelTests } from "@bulrush/testkit";
-import type { Family } from "../policy/render/statements.ts";
 import { ownRule, planLeftovers, planRoutes, planRules } from "./plan-wireguard.ts";
 
 const MARK = 0x200000;

@@ -1,4 +1,5 @@
 import { messageOf } from "@bulrush/base";
+import type { Family } from "@bulrush/ip";
 import {
   hasErrno,
   isNotFound,
@@ -9,15 +10,13 @@ import {
   type WireguardConnection,
 } from "@bulrush/netlink";
 import type { ToDataplane } from "@bulrush/proto";
-import type { DataplaneConfig } from "../../config/dataplane-config.ts";
-import { type DeviceResult, type DeviceWork, NO_DEVICE_WORK } from "../reconciler.ts";
 import type { DriftItem } from "../../api/drift-report.ts";
-import type { Kernel, RouteAccess, WireguardAccess } from "../../kernel/kernel.ts";
+import type { DataplaneConfig } from "../../config/dataplane-config.ts";
+import type { ApplyContext, Reconciler } from "../../core/reconciler.ts";
 import type { Interfaces } from "../../kernel/interfaces.ts";
-import type { TunnelFault, TunnelState } from "../protection/tunnel-check.ts";
-import type { Family } from "../policy/render/statements.ts";
-import type { WireguardStatusUpdate } from "../../api/status.ts";
+import type { Kernel, RouteAccess, WireguardAccess } from "../../kernel/kernel.ts";
 import { hostMtu, tunnelMtu } from "../overlay/host-mtu.ts";
+import type { TunnelFault, TunnelState } from "../overlay/tunnel-check.ts";
 import {
   hasPrivateKey,
   isOwnRoute,
@@ -58,7 +57,7 @@ const SRC_VALID_MARK = "net/ipv4/conf/all/src_valid_mark";
  * encrypted once the datastore has told our key to the others. It is looked at every 10 s; off, until nothing of it was
  * found. At the start goes what earlier settings left: a table of another number, a device of another name.
  */
-export class WireguardDeviceManager implements DeviceWork {
+export class WireguardDeviceManager implements Reconciler {
   readonly #family: Family;
   readonly #config: DataplaneConfig;
   readonly #interfaces: Interfaces;
@@ -69,7 +68,6 @@ export class WireguardDeviceManager implements DeviceWork {
   #isDirty = true;
   /** To be looked at, though nothing else is wanted: what is found then is somebody else's doing. */
   #isDue = false;
-  #isInSync = false;
   #nextCheckMs = 0;
   #isMissing = false;
   /** Why the device or its routing rule could not be set up. A failed route to one peer does not count. */
@@ -84,7 +82,6 @@ export class WireguardDeviceManager implements DeviceWork {
   #publicKey: string | undefined;
   /** What was last told, and what the datastore had then. */
   #told = "";
-  #messages: WireguardStatusUpdate[] = [];
 
   constructor(family: Family, config: DataplaneConfig, interfaces: Interfaces) {
     this.#family = family;
@@ -111,7 +108,6 @@ export class WireguardDeviceManager implements DeviceWork {
   }
 
   onUpdate(message: ToDataplane): void {
-    if (message.msg === "InSync") this.#isInSync = true;
     // Off, nothing counts but what the datastore has of our own key.
     if (this.#isOn || ("hostname" in message && message.hostname === this.#config.hostname))
       this.#hosts.onUpdate(message);
@@ -138,33 +134,21 @@ export class WireguardDeviceManager implements DeviceWork {
     this.#connection = undefined;
   }
 
-  /** News for the datastore, once. */
-  takeMessages(): readonly WireguardStatusUpdate[] {
-    const messages = this.#messages;
-    this.#messages = [];
-    return messages;
+  apply(context: ApplyContext): void {
+    if (this.#config.routeSyncDisabled) return;
+    if (this.#hosts.takeStale()) this.#isDirty = true;
+    const isDue = this.#isDirty || this.#isDue || (this.#isOn && context.nowMs >= this.#nextCheckMs);
+    if (isDue && !this.#isClean) this.#sync(context);
+    this.#publishKey(context);
+    if (this.#isOn) context.requeueAt(this.#nextCheckMs);
   }
 
-  apply(access: RouteAccess, nowMs: number, kernel: Kernel): DeviceResult {
-    if (this.#config.routeSyncDisabled || !this.#isInSync) return NO_DEVICE_WORK;
-    const again = (): Pick<DeviceResult, "againAtMs"> => (this.#isOn ? { againAtMs: this.#nextCheckMs } : {});
-    const wasAsked = this.#hosts.takeStale() || this.#isDirty;
-    const isDue = this.#isDue || (this.#isOn && nowMs >= this.#nextCheckMs);
-    if (!wasAsked && !isDue) return { ...NO_DEVICE_WORK, ...again() };
-    this.#isDue = false;
-    if (this.#isClean) {
-      this.#isDirty = false;
-      this.#tell();
-      return NO_DEVICE_WORK;
-    }
+  #sync(context: ApplyContext): void {
     const round: Round = {
-      access,
-      kernel,
-      writes: 0,
+      context,
+      access: context.kernel.routes,
       operations: [],
       changes: [],
-      failures: [],
-      warnings: [],
       isThreadingChanged: false,
       isMissing: false,
       isRouted: false,
@@ -174,22 +158,18 @@ export class WireguardDeviceManager implements DeviceWork {
       if (this.#isOn) this.#bringUp(round);
       else this.#takeDown(round);
     } catch (error) {
-      round.failures.push(`Set up ${this.#name}: ${messageOf(error)}`);
+      context.fail(`configure ${this.#name}`, error);
     }
-    const { failures, isMissing, writes } = round;
-    this.#isDirty = failures.length > 0;
-    this.#isClean = !this.#isOn && failures.length === 0 && writes === 0;
-    this.#nextCheckMs = nowMs + (failures.length > 0 ? RETRY_MS : CHECK_MS);
-    const { warnings } = round;
-    this.#error = round.isRouted ? undefined : failures[0];
-    const isOwnWork = wasAsked || isMissing || this.#isMissing;
-    this.#isMissing = isMissing;
-    this.#tell();
-    const repaired = isOwnWork ? [] : wireguardDrift(this.#name, round);
-    return { writes, drift: isOwnWork ? 0 : writes, repaired, failures, warnings, ...again() };
+    if (!this.#isDirty && !round.isMissing && !this.#isMissing) context.repaired(wireguardDrift(this.#name, round));
+    this.#isDue = false;
+    this.#isDirty = context.hasFailed;
+    this.#isClean = !this.#isOn && !context.hasFailed && round.operations.length === 0;
+    this.#isMissing = round.isMissing;
+    this.#error = round.isRouted ? undefined : context.failures[0]?.cause;
+    this.#nextCheckMs = context.nowMs + (context.hasFailed ? RETRY_MS : CHECK_MS);
   }
 
-  inspect(access: RouteAccess, { virtualDevices, wireguard }: Kernel): readonly DriftItem[] {
+  inspect({ routes: access, virtualDevices, wireguard }: Kernel): readonly DriftItem[] {
     const isThere = this.#isOn && !this.#config.routeSyncDisabled && !this.#isMissing && this.#publicKey !== undefined;
     if (!isThere) return [];
     const name = this.#name;
@@ -217,9 +197,9 @@ export class WireguardDeviceManager implements DeviceWork {
   #bringUp(round: Round): void {
     const mtu = this.#mtu;
     const link = this.#find(round.access) ?? this.#make(round, mtu);
-    const connection = link === undefined ? undefined : this.#open(round.kernel.wireguard);
+    const connection = link === undefined ? undefined : this.#open(round.context.kernel.wireguard);
     if (link === undefined || connection === undefined) {
-      round.isMissing = round.failures.length === 0;
+      round.isMissing = !round.context.hasFailed;
       this.#publicKey = "";
       // Whoever thinks that packets come to us encrypted would lose them.
       this.#clearRouting(round);
@@ -259,8 +239,7 @@ export class WireguardDeviceManager implements DeviceWork {
     };
     const [failure] = round.access.apply([operation]);
     round.operations.push(operation);
-    if (failure === undefined) round.writes++;
-    else if (!hasErrno(failure.error, ...NOT_THERE)) throw failure.error;
+    if (failure !== undefined && !hasErrno(failure.error, ...NOT_THERE)) throw failure.error;
     return this.#find(round.access);
   }
 
@@ -273,7 +252,7 @@ export class WireguardDeviceManager implements DeviceWork {
     let device = connection.device(this.#name);
     if (device === undefined) throw new Error("The device has gone");
     if (!hasPrivateKey(device)) {
-      const privateKey = round.kernel.wireguard?.newKey();
+      const privateKey = round.context.kernel.wireguard?.newKey();
       if (privateKey === undefined) throw new Error("There is no key to be had");
       change(round, connection, { name: this.#name, privateKey });
       device = connection.device(this.#name) ?? device;
@@ -293,19 +272,18 @@ export class WireguardDeviceManager implements DeviceWork {
 
   /** Packets go without it, too: what stands in its way is told once. */
   #setThreading(round: Round, hasPeers: boolean): void {
-    const { virtualDevices } = round.kernel;
+    const { virtualDevices } = round.context.kernel;
     const plan = this.#planThreading(hasPeers, virtualDevices);
     let why = plan.kind === "cannot" ? plan.why : "";
     if (plan.kind === "write")
       try {
         virtualDevices?.write(plan.path, plan.value);
-        round.writes++;
         round.isThreadingChanged = true;
       } catch (error) {
         why = messageOf(error);
       }
     if (why !== "" && why !== this.#unthreaded)
-      round.warnings.push(`Threads of ${this.#name} stay as they are (WireguardThreadingEnabled): ${why}`);
+      round.context.log("warn", `Threads of ${this.#name} stay as they are (WireguardThreadingEnabled): ${why}`);
     this.#unthreaded = why;
   }
 
@@ -315,13 +293,13 @@ export class WireguardDeviceManager implements DeviceWork {
     const family = this.#family;
     const table = this.#config.wireguardTables[family];
     const plan = this.#hosts.plan(this.#publicKey ?? "");
-    const isReady = round.failures.length === 0;
+    const isReady = !round.context.hasFailed;
     write(round, planRoutes(table, device, plan, access.routes({ family, table }), family));
     // A route that fails is one host's; without the rule nobody's packets are encrypted.
     if (!isReady) return;
-    const routeFailures = round.failures.length;
+    const routeFailures = round.context.failures.length;
     write(round, planRules(this.#ownRule(), table, rulesOf(access, family)));
-    round.isRouted = round.failures.length === routeFailures;
+    round.isRouted = round.context.failures.length === routeFailures;
   }
 
   #ownRule(): ReturnType<typeof ownRule> {
@@ -360,7 +338,7 @@ export class WireguardDeviceManager implements DeviceWork {
       ...routes.map((route) => ({ kind: "delete-route", route }) as const),
       ...devices.map(({ index }) => ({ kind: "delete-link", link: index }) as const),
     ]);
-    this.#isCleared = round.failures.length === 0;
+    this.#isCleared = !round.context.hasFailed;
   }
 
   /** Only where our own rule, or our device, says that the table is ours: other programs have tables too. */
@@ -382,7 +360,7 @@ export class WireguardDeviceManager implements DeviceWork {
   }
 
   /** The datastore is told again only when it, or our key, is another than when it was told last. */
-  #tell(): void {
+  #publishKey({ messages }: ApplyContext): void {
     if (this.#publicKey === undefined) return;
     const { publishedKey } = this.#hosts;
     if (publishedKey === this.#publicKey) {
@@ -392,21 +370,18 @@ export class WireguardDeviceManager implements DeviceWork {
     const now = `${this.#publicKey} ${publishedKey}`;
     if (now === this.#told) return;
     this.#told = now;
-    this.#messages.push({ msg: "WireguardStatusUpdate", ip_version: this.#family, public_key: this.#publicKey });
+    messages.push({ msg: "WireguardStatusUpdate", ip_version: this.#family, public_key: this.#publicKey });
   }
 }
 
 interface Round {
   readonly access: RouteAccess;
-  readonly kernel: Kernel;
-  readonly failures: string[];
-  readonly warnings: string[];
+  readonly context: ApplyContext;
   /** What was written to put things right. */
   readonly operations: RouteOperation[];
   readonly changes: WireguardChange[];
   /** It had threads of its own, or none, and should not. */
   isThreadingChanged: boolean;
-  writes: number;
   isMissing: boolean;
   /** The device and its routing rule are in place. */
   isRouted: boolean;
@@ -430,23 +405,22 @@ function rulesOf(access: RouteAccess, family: Family): ReturnType<RouteAccess["r
 
 function write(round: Round, operations: readonly RouteOperation[]): void {
   if (operations.length === 0) return;
-  round.writes += operations.length;
   round.operations.push(...operations);
   for (const { error, operation } of round.access.apply(operations))
-    if (!(operation.kind.startsWith("delete-") && isNotFound(error))) round.failures.push(error.message);
+    if (!(operation.kind.startsWith("delete-") && isNotFound(error))) round.context.fail("configure WireGuard", error);
 }
 
 function change(round: Round, connection: WireguardConnection, wanted: WireguardChange): void {
   connection.change(wanted);
-  round.writes++;
   round.changes.push(wanted);
 }
 
-function setSourceCheck({ kernel: { sysctls }, ...round }: Round): void {
+function setSourceCheck({ context }: Round): void {
+  const { sysctls } = context.kernel;
   if (sysctls.read(SRC_VALID_MARK) === "1") return;
   try {
     sysctls.write(SRC_VALID_MARK, "1");
   } catch (error) {
-    round.failures.push(`Set ${SRC_VALID_MARK}: ${messageOf(error)}`);
+    context.fail(`set ${SRC_VALID_MARK}`, error);
   }
 }

@@ -1,6 +1,5 @@
-import { canonicalCidr } from "@bulrush/ip";
+import { canonicalCidr, type Family } from "@bulrush/ip";
 import type { RouteType, RouteUpdate, ToDataplane } from "@bulrush/proto";
-import type { Family } from "../policy/render/statements.ts";
 
 /** A key of all zeros: the sender has none. */
 const NO_KEY = "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=";

@@ -407,7 +407,7 @@ describe("WireguardDeviceManager", () => {
   it("tries again in a second what failed, and says so", async () => {
     kernel.wireguard.failure = new Error("out of luck");
     await start(ON, ...CLUSTER, ELM_KEY);
-    assert.ok(kernel.logs.some((line) => line.includes("Apply")));
+    assert.ok(kernel.logs.some((line) => line.includes("Failed to apply")));
     await kernel.advance(3000);
     assert.deepEqual([device()?.publicKey, kernel.status?.phase], [OWN, "in-sync"]);
     assert.match(kernel.status?.protection.problems[0]?.message ?? "", /does not have the device's public key/);

@@ -94,10 +94,6 @@ export class DesiredTable {
     this.#offer(mapKey(state.name), () => ({ kind: "map", state, references: mapReferences(state) }));
   }
 
-  withdrawMap(name: string): void {
-    this.#offers.delete(mapKey(name));
-  }
-
   offerFlowtable(state: FlowtableState): void {
     this.#flowtables.set(flowtableKey(state.name), state);
   }

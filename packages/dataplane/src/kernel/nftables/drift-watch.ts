@@ -1,9 +1,9 @@
 import { type CancelTimer, type Clock, messageOf } from "@bulrush/base";
 import type { NftChange, NftWatch } from "@bulrush/nftables";
+import type { DriftItem } from "../../api/drift-report.ts";
+import type { Log } from "../../api/handle.ts";
 import type { Kernel } from "../kernel.ts";
-import type { DriftItem, DriftRepair } from "../../api/drift-report.ts";
 import { ReadBackPacer } from "../read-back-pacer.ts";
-import { RepairLog } from "./repair-log.ts";
 
 export interface DriftWatchOptions {
   readonly kernel: Pick<Kernel, "openNftWatch">;
@@ -12,13 +12,13 @@ export interface DriftWatchOptions {
   readonly tables: ReadonlySet<string>;
   /** Somebody has changed our tables: read them back now. */
   readonly onDue: () => void;
-  readonly onWarning: (message: string, fields: Readonly<Record<string, unknown>>) => void;
+  readonly log: Log;
 }
 
 /**
  * Follows what others do to our tables, and keeps the books of what was put right.
  *
- *     kernel ──change of ours──> due at once, or when the pacer allows it ──> onDue ──> read back, repaired() ──> settle()
+ *     kernel ──change of ours──> due at once, or when the pacer allows it ──> onDue ──> read back, repaired() ──> takeRepair()
  *
  * A kernel that does not let us listen leaves the refresh timers.
  * Invariant: at most one timer is pending; `#items` is what the apply at hand has put right so far.
@@ -26,21 +26,22 @@ export interface DriftWatchOptions {
 export class DriftWatch implements Pick<NftWatch, "pause" | "resume"> {
   readonly #options: DriftWatchOptions;
   readonly #pacer = new ReadBackPacer();
-  readonly #log = new RepairLog();
   #watch: NftWatch | undefined;
   #timer: CancelTimer | undefined;
   #by = "";
-  #items: DriftItem[] = [];
+  readonly #items: DriftItem[] = [];
 
   constructor(options: DriftWatchOptions) {
     this.#options = options;
   }
 
   start(): void {
-    const { kernel, onWarning, tables } = this.#options;
+    const { kernel, log, tables } = this.#options;
     const cannot = (error: unknown): void => {
       this.#watch = undefined;
-      onWarning("Listen to changes of nf_tables: they are found at the next refresh only", { error: messageOf(error) });
+      log("warn", "Listen to changes of nf_tables: they are found at the next refresh only", {
+        error: messageOf(error),
+      });
     };
     try {
       this.#watch = kernel.openNftWatch({
@@ -88,18 +89,12 @@ export class DriftWatch implements Pick<NftWatch, "pause" | "resume"> {
     this.#items.push(...items);
   }
 
-  /** To be called at the end of each apply: closes the books of what it has put right. */
-  settle(): void {
-    const items = this.#items;
-    this.#items = [];
-    const isNft = items.some(({ kind }) => kind === "table" || kind === "chain" || kind === "set" || kind === "map");
-    this.#log.add(this.#options.clock.nowMs(), isNft ? this.#by : "", items);
-    if (isNft) this.#by = "";
-  }
-
-  /** The last repairs, oldest first. */
-  repairs(): readonly DriftRepair[] {
-    return this.#log.list();
+  /** Returns the objects repaired since the last call, and the process that had changed them. */
+  takeRepair(): { items: DriftItem[]; by: string } {
+    if (this.#items.length === 0) return { items: [], by: "" };
+    const by = this.#by;
+    this.#by = "";
+    return { items: this.#items.splice(0), by };
   }
 
   async stop(): Promise<void> {

@@ -1,23 +1,24 @@
 import { type Clock, CodedError, messageOf, sleep } from "@bulrush/base";
 import {
   failedWith,
-  type NftConnection,
-  type NftOperation,
-  NftError,
-  type NftWatch,
   NFT_ERROR_CODES,
+  type NftConnection,
+  NftError,
+  type NftOperation,
   planTable,
   type TableReadback,
   type TableState,
   Transaction,
 } from "@bulrush/nftables";
-import type { DesiredTable } from "./desired-table.ts";
 import type { DriftItem } from "../../api/drift-report.ts";
-import { objectKey, rulesetDrift, type RulesetDriftKind } from "./ruleset-drift.ts";
 import { DataplaneError } from "../../api/errors.ts";
-import { isUnfiltered } from "./is-unfiltered.ts";
-import { setsAhead } from "./sets-ahead.ts";
+import type { Log } from "../../api/handle.ts";
+import type { DataplaneCounters } from "../../api/status.ts";
+import type { DesiredTable } from "./desired-table.ts";
+import type { DriftWatch } from "./drift-watch.ts";
+import { isUnfiltered, objectKey, rulesetDrift } from "./ruleset-drift.ts";
 import { splitTransaction } from "./split-transaction.ts";
+import { setsAhead, wakingAhead } from "./stage-transaction.ts";
 import {
   isLive,
   planQuietly,
@@ -27,7 +28,6 @@ import {
   standbyName,
   standbyOf,
 } from "./table-swap.ts";
-import { wakingAhead } from "./waking-ahead.ts";
 
 /** Tries of one apply, and the try from which on the table is made anew. */
 const MAX_TRIES = 10;
@@ -44,34 +44,21 @@ export interface ProgrammerOptions {
   readonly nft: NftConnection;
   readonly clock: Clock;
   readonly tables: readonly DesiredTable[];
+  readonly counters: DataplaneCounters;
   /** Ends the pauses between tries: `apply` then throws the signal's reason. */
   readonly signal: AbortSignal;
-  /** Is paused while something is written, so that nobody is told of it. */
-  readonly watch?: Pick<NftWatch, "pause" | "resume">;
-  /** Somebody else changed tables while the watch was paused. */
-  readonly onForeignChange?: () => void;
-  /** Tables were read back whole. Monotonic ms. */
-  readonly onReadBack?: (startMs: number, endMs: number) => void;
+  /** Paused during our own writes, which a listener would slow down. */
+  readonly watch?: DriftWatch;
   /** Ahead of a write that is to put right what others have changed: true when packets may have passed unseen. */
   readonly leavesHoles?: (items: readonly DriftItem[]) => boolean;
   /** Packets may have passed unseen until the write at hand: what belongs into that write. */
   readonly onHoles?: () => readonly NftOperation[];
-  /** What others had changed, and a write has put right. */
-  readonly onDrift?: (items: readonly DriftItem[]) => void;
   /**
    * True for tables that deny. Those that are not there at the first write have left a hole; no other may keep them out.
    * Default: all are.
    */
   readonly isFilter?: (table: DesiredTable) => boolean;
-  readonly onWarning: (message: string, fields: Readonly<Record<string, unknown>>) => void;
-}
-
-/** Numbers of what was done, since start. */
-export interface ProgrammerCounters {
-  transactions: number;
-  reads: number;
-  failures: number;
-  readonly drift: Record<RulesetDriftKind, number>;
+  readonly log: Log;
 }
 
 /**
@@ -89,17 +76,11 @@ export interface ProgrammerCounters {
  * good. When all tries have failed, what is not refused is written once more without the rest.
  *
  * A batch that fails changes nothing in the kernel. Interval sets that are new go ahead in a batch of their own
- * (sets-ahead.ts), and a batch that is too large is cut (split-transaction.ts); both are safe to stop in between.
+ * (stage-transaction.ts), and a batch that is too large is cut (split-transaction.ts); both are safe to stop in between.
  * Invariant: while `#known` is false, nothing is written but by a plan
  * that was made from a read-back (or that replaces the table).
  */
 export class RulesetProgrammer {
-  readonly counters: ProgrammerCounters = {
-    transactions: 0,
-    reads: 0,
-    failures: 0,
-    drift: { chain: 0, set: 0, map: 0 },
-  };
   readonly #options: ProgrammerOptions;
   #tables: readonly DesiredTable[];
   #known = false;
@@ -159,8 +140,8 @@ export class RulesetProgrammer {
       } catch (error) {
         if (!(error instanceof CodedError)) throw error;
         this.#known = false;
-        this.counters.failures++;
-        this.#options.onWarning("Program nf_tables", { attempt, error: error.message, ...error.data });
+        this.#options.counters.applyFailures++;
+        this.#options.log("warn", "Program nf_tables", { attempt, error: error.message, ...error.data });
         if (attempt >= LEAVE_OUT_FROM_TRY) this.#leaveOut(error);
         if (attempt === MAX_TRIES) this.#programOthers(error);
         if (attempt === MAX_TRIES)
@@ -185,7 +166,7 @@ export class RulesetProgrammer {
     if (aside.length === 0 || aside.length < refused.size) return;
     this.#tables = this.#tables.filter((table) => !isAside(table));
     for (const { family, name } of aside)
-      this.#options.onWarning("Leave out a table that the kernel refuses", { table: `${family} ${name}` });
+      this.#options.log("warn", "Leave out a table that the kernel refuses", { table: `${family} ${name}` });
   }
 
   /** The last try is over: where one family alone is refused, the packets of the other are guarded all the same. */
@@ -199,7 +180,7 @@ export class RulesetProgrammer {
       this.#run(this.#planRead());
     } catch (failure) {
       if (!(failure instanceof CodedError)) throw failure;
-      this.#options.onWarning("Program nf_tables but for what is refused", { error: failure.message });
+      this.#options.log("warn", "Program nf_tables but for what is refused", { error: failure.message });
     } finally {
       this.#tables = all;
     }
@@ -211,7 +192,7 @@ export class RulesetProgrammer {
       plan = this.#planRead();
     } catch (error) {
       if (!(error instanceof CodedError)) throw error;
-      this.#options.onWarning("Read nf_tables back", { error: messageOf(error) });
+      this.#options.log("warn", "Read nf_tables back", { error: messageOf(error) });
       return;
     }
     if (plan.isEmpty) return;
@@ -263,7 +244,7 @@ export class RulesetProgrammer {
   }
 
   #planRead(): Transaction {
-    const { clock, nft, onReadBack } = this.#options;
+    const { clock, nft, watch } = this.#options;
     const startMs = clock.monotonicMs();
     const transaction = new Transaction();
     for (const table of this.#tables) {
@@ -272,14 +253,14 @@ export class RulesetProgrammer {
         if (present !== undefined) removeTable(transaction, table);
         continue;
       }
-      this.counters.reads++;
+      this.#options.counters.nftReads++;
       const wanted = table.state();
       if (!this.#adopted && this.#options.isFilter?.(table) === true && isUnfiltered(wanted, present))
         this.#noteUnfiltered(table);
       planTable(wanted, present, transaction);
     }
     this.#planEndOfStandby(transaction);
-    onReadBack?.(startMs, clock.monotonicMs());
+    watch?.noteReadBack(startMs, clock.monotonicMs());
     return transaction;
   }
 
@@ -374,12 +355,12 @@ export class RulesetProgrammer {
     const { nft, watch } = this.#options;
     if (watch === undefined) nft.run(transaction);
     else this.#runUnwatched(transaction, watch);
-    this.counters.transactions++;
+    this.#options.counters.nftTransactions++;
   }
 
   /** The generation tells whether anybody else was at it meanwhile. */
-  #runUnwatched(transaction: Transaction, watch: Pick<NftWatch, "pause" | "resume">): void {
-    const { nft, onForeignChange } = this.#options;
+  #runUnwatched(transaction: Transaction, watch: DriftWatch): void {
+    const { nft } = this.#options;
     const before = nft.generation();
     watch.pause();
     try {
@@ -387,7 +368,7 @@ export class RulesetProgrammer {
     } finally {
       watch.resume();
     }
-    if (nft.generation() - before > 1) onForeignChange?.();
+    if (nft.generation() - before > 1) watch.noteForeignChange("");
   }
 
   #noteHoles(repair: Transaction, own: ReadonlySet<string>): void {
@@ -401,11 +382,11 @@ export class RulesetProgrammer {
     // Before the first write of ours there is nothing that others could have changed.
     if (!this.#adopted) return;
     const { items, objects } = rulesetDrift(repair, own);
-    for (const { kind } of objects) this.counters.drift[kind]++;
+    for (const { kind } of objects) this.#options.counters.drift[kind]++;
     if (items.length === 0) return;
-    this.#options.onDrift?.(items);
+    this.#options.watch?.repaired(items);
     const names = items.slice(0, 20).map(({ kind, name, what }) => `${kind} ${name} ${what}`);
-    this.#options.onWarning("Repair nf_tables that somebody else changed", { objects: names });
+    this.#options.log("warn", "Repair nf_tables that somebody else changed", { objects: names });
   }
 }
 

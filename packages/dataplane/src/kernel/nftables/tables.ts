@@ -1,4 +1,4 @@
-import type { Family } from "../../features/policy/render/statements.ts";
+import type { Family } from "@bulrush/ip";
 import { DesiredTable } from "./desired-table.ts";
 
 /** The tables of one dataplane by family; `ip6` is missing where IPv6 is off. */

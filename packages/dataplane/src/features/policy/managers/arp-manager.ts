@@ -1,9 +1,8 @@
 import { compareStrings } from "@bulrush/base";
-import type { ToDataplane } from "@bulrush/proto";
+import { addressesOf, type WorkloadEndpoints } from "../../../core/workload-endpoints.ts";
 import { DesiredTable } from "../../../kernel/nftables/desired-table.ts";
 import { ARP_TABLE, arpChain, arpOutput } from "../render/arp-chains.ts";
 import type { Manager } from "./manager.ts";
-import { addressesOf, type WorkloadEndpoints } from "../../workload-endpoints.ts";
 
 /**
  * The table that keeps the host from answering ARP for a workload's own address. Its hook is taken while there are
@@ -20,10 +19,6 @@ export class ArpManager implements Manager {
   constructor(endpoints: WorkloadEndpoints) {
     this.#endpoints = endpoints;
     endpoints.onInterfaceChange.add((name) => this.#dirty.add(name));
-  }
-
-  onUpdate(_message: ToDataplane): void {
-    // The registry of endpoints has its own ear.
   }
 
   completeDeferredWork(): void {

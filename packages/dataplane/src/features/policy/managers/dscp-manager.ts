@@ -1,14 +1,13 @@
 import { compareStrings } from "@bulrush/base";
-import { formatAddress, parseCidr } from "@bulrush/ip";
+import { type Family, formatAddress, parseCidr } from "@bulrush/ip";
 import type { DataplaneHostEndpoint, ToDataplane } from "@bulrush/proto";
+import type { WorkloadEndpoints } from "../../../core/workload-endpoints.ts";
+import { Listeners } from "../../../kernel/listeners.ts";
 import type { DesiredTables } from "../../../kernel/nftables/tables.ts";
 import { DSCP_SET, dscpChain } from "../render/dscp-chain.ts";
-import type { Family } from "../render/statements.ts";
 import type { IpSetsManager } from "./ip-sets-manager.ts";
-import { Listeners } from "../../../kernel/listeners.ts";
 import type { Manager } from "./manager.ts";
 import { withoutOverlaps } from "./without-overlaps.ts";
-import type { WorkloadEndpoints } from "../../workload-endpoints.ts";
 
 /** Which DSCP the packets of endpoints get that leave the cluster. An address that several have gets the lowest. */
 export class DscpManager implements Manager {

@@ -1,4 +1,4 @@
-import { parseCidr } from "@bulrush/ip";
+import { type Family, parseCidr } from "@bulrush/ip";
 import type { IPAMPoolUpdate, ToDataplane } from "@bulrush/proto";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import type { DesiredTables } from "../../../kernel/nftables/tables.ts";
@@ -6,10 +6,8 @@ import { AMBIENT_SET } from "../render/ambient-dscp.ts";
 import { DSCP_SET } from "../render/dscp-chain.ts";
 import { fixedChains } from "../render/fixed-chains.ts";
 import { POOL_SETS } from "../render/nat-chains.ts";
-import { HOST_SETS } from "../render/tunnel-rules.ts";
-import type { Family } from "../render/statements.ts";
-import { isOwnIpipAddress } from "../../overlay/own-ipip-address.ts";
 import { EMPTY_TOPOLOGY, type Topology } from "../render/topology.ts";
+import { HOST_SETS, isOwnIpipAddress } from "../render/tunnel-rules.ts";
 import type { DscpManager } from "./dscp-manager.ts";
 import type { FloatingIpsManager } from "./floating-ips-manager.ts";
 import type { HostEndpointsManager } from "./host-endpoints-manager.ts";
@@ -17,8 +15,8 @@ import type { IpSetsManager } from "./ip-sets-manager.ts";
 import type { Manager } from "./manager.ts";
 import type { PacketRatesManager } from "./packet-rates-manager.ts";
 import type { PodNetworkManager } from "./pod-network-manager.ts";
-import type { WorkloadChainsManager } from "./workload-chains-manager.ts";
 import { withoutOverlaps } from "./without-overlaps.ts";
+import type { WorkloadChainsManager } from "./workload-chains-manager.ts";
 
 type Pool = IPAMPoolUpdate["pool"];
 

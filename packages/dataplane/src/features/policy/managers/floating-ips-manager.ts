@@ -1,13 +1,12 @@
 import { compareStrings } from "@bulrush/base";
-import { formatAddress, parseAddress } from "@bulrush/ip";
-import type { NatInfo, ToDataplane } from "@bulrush/proto";
+import { type Family, formatAddress, parseAddress } from "@bulrush/ip";
+import type { NatInfo } from "@bulrush/proto";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
-import type { DesiredTables } from "../../../kernel/nftables/tables.ts";
-import { floatingIpChains, type FloatingIp } from "../render/floating-ips.ts";
-import type { Family } from "../render/statements.ts";
+import { type LocalWorkload, type WorkloadEndpoints, workloadKey } from "../../../core/workload-endpoints.ts";
 import { Listeners } from "../../../kernel/listeners.ts";
+import type { DesiredTables } from "../../../kernel/nftables/tables.ts";
+import { type FloatingIp, floatingIpChains } from "../render/floating-ips.ts";
 import type { Manager } from "./manager.ts";
-import { type LocalWorkload, type WorkloadEndpoints, workloadKey } from "../../workload-endpoints.ts";
 
 /** Its endpoints have floating addresses whether the setting says so or not. */
 const OPENSTACK = "openstack";
@@ -36,10 +35,6 @@ export class FloatingIpsManager implements Manager {
     endpoints.onInterfaceChange.add(() => {
       this.#stale = true;
     });
-  }
-
-  onUpdate(_message: ToDataplane): void {
-    // The registry of endpoints has its own ear.
   }
 
   completeDeferredWork(): void {

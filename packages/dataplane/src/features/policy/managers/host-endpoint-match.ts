@@ -1,7 +1,7 @@
 import { compareStrings } from "@bulrush/base";
 import { formatAddress, parseAddress } from "@bulrush/ip";
 import type { DataplaneHostEndpoint } from "@bulrush/proto";
-import { canBeInterface } from "../../../kernel/interface-name.ts";
+import { canBeInterface } from "../../../kernel/interface-names.ts";
 import type { Interface } from "../../../kernel/interfaces.ts";
 
 /** Which host endpoint rules which interface. */

@@ -1,18 +1,19 @@
 import type { DataplaneHostEndpoint, TierInfo, ToDataplane } from "@bulrush/proto";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
+import type { Interfaces } from "../../../kernel/interfaces.ts";
+import { Listeners } from "../../../kernel/listeners.ts";
 import type { DesiredTables } from "../../../kernel/nftables/tables.ts";
 import { hostDispatch } from "../render/dispatch.ts";
 import { type EndpointChainInput, renderEndpointChain } from "../render/endpoint-chain.ts";
 import { type Layer, layered } from "../render/layer.ts";
 import { type Direction, endpointChain } from "../render/names.ts";
 import { CHAIN } from "../render/topology.ts";
-import { type HostEndpointMatch, matchHostEndpoints } from "./host-endpoint-match.ts";
-import type { Interfaces } from "../../../kernel/interfaces.ts";
-import { Listeners } from "../../../kernel/listeners.ts";
-import type { Manager } from "./manager.ts";
 import { type PacketSide, workloadMatches } from "../render/workload-match.ts";
+import { type HostEndpointMatch, matchHostEndpoints } from "./host-endpoint-match.ts";
+import type { Manager } from "./manager.ts";
 import type { PodNetworkManager } from "./pod-network-manager.ts";
 import type { PolicyGroups } from "./policy-groups.ts";
+import type { RenderGuard } from "./render-guard.ts";
 
 /** One dispatch chain of host endpoints and what the chains behind it are made of. */
 interface Variant {
@@ -95,6 +96,7 @@ export class HostEndpointsManager implements Manager {
   /** Called when the match changed: see {@link match}. */
   readonly onMatchChange: Listeners<HostEndpointMatch> = new Listeners();
   readonly #config: DataplaneConfig;
+  readonly #guard: RenderGuard;
   readonly #tables: DesiredTables;
   readonly #interfaces: Interfaces;
   readonly #pods: PodNetworkManager;
@@ -110,7 +112,9 @@ export class HostEndpointsManager implements Manager {
     interfaces: Interfaces,
     groups: PolicyGroups,
     pods: PodNetworkManager,
+    guard: RenderGuard,
   ) {
+    this.#guard = guard;
     this.#pods = pods;
     pods.onTopologyChange.add(() => {
       this.#dirty = true;
@@ -190,20 +194,11 @@ export class HostEndpointsManager implements Manager {
     if (endpoint === undefined) return name;
     const tiers = this.#groups.group(variant.tiers(endpoint), direction);
     this.#groups.use(layered(layer, name), layer, direction, tiers);
-    const chain = renderEndpointChain(
-      {
-        name,
-        layer,
-        direction,
-        kind,
-        adminUp: true,
-        tiers,
-        profiles: endpoint.profile_ids,
-        ...(kind === "forward"
-          ? {}
-          : { failsafeChain: direction === "ingress" ? CHAIN.failsafeIn : CHAIN.failsafeOut }),
-      },
-      this.#config,
+    const failsafe = direction === "ingress" ? CHAIN.failsafeIn : CHAIN.failsafeOut;
+    const target = { name, layer, ...(kind === "forward" ? {} : { failsafeChain: failsafe }) };
+    const input = { ...target, direction, kind, adminUp: true, tiers, profiles: endpoint.profile_ids };
+    const chain = this.#guard.render({ ...target, object: `host endpoint ${id}` }, () =>
+      renderEndpointChain(input, this.#config),
     );
     this.#offered.add(chain.name);
     for (const table of this.#tables.values()) table.offerChain(chain.name, () => chain);

@@ -1,7 +1,6 @@
-import { canonicalCidr, parseIPv4 } from "@bulrush/ip";
+import { canonicalCidr, type Family, parseIPv4 } from "@bulrush/ip";
 import { protocolNumber } from "@bulrush/nftables";
 import type { IPSetType } from "@bulrush/proto";
-import type { Family } from "../render/statements.ts";
 
 /** Where one member of an IP set goes. */
 export interface PlacedMember {

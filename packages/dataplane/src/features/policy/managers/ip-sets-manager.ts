@@ -1,16 +1,16 @@
 import { must } from "@bulrush/base";
-import { CidrTrie, containsCidr, parseAddress, parseCidr } from "@bulrush/ip";
+import { CidrTrie, containsCidr, type Family, parseAddress, parseCidr } from "@bulrush/ip";
 import type { KeyField } from "@bulrush/nftables";
 import type { IPSetType, ToDataplane } from "@bulrush/proto";
+import { Listeners } from "../../../kernel/listeners.ts";
 import type { DesiredSet } from "../../../kernel/nftables/desired-set.ts";
 import type { DesiredTable } from "../../../kernel/nftables/desired-table.ts";
 import type { DesiredTables } from "../../../kernel/nftables/tables.ts";
 import { netSetName, setName } from "../render/names.ts";
 import type { SetLookup } from "../render/set-shape.ts";
-import { addressKey, type Family } from "../render/statements.ts";
-import { ipv4Host, placeMember } from "./ip-set-member.ts";
+import { addressKey } from "../render/statements.ts";
 import { Leftovers } from "./deferred-removals.ts";
-import { Listeners } from "../../../kernel/listeners.ts";
+import { ipv4Host, placeMember } from "./ip-set-member.ts";
 import type { Manager } from "./manager.ts";
 
 /** The kernel sets of one id in one family. */

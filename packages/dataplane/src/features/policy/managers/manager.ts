@@ -1,11 +1,9 @@
 import type { ToDataplane } from "@bulrush/proto";
 
-/**
- * A part of the dataplane that turns messages into desired state. The loop calls `onUpdate` for every message (a manager
- * leaves alone what it does not know) and, before each apply, `completeDeferredWork` of all managers in their order:
- * what several messages touched is worked out once. Neither does I/O or throws for bad input.
- */
+/** Maintains one part of the desired nftables ruleset. Does no I/O. */
 export interface Manager {
-  onUpdate(message: ToDataplane): void;
+  /** Receives every message. */
+  onUpdate?(message: ToDataplane): void;
+  /** Called before each write, so that an object touched by several messages is rendered once. */
   completeDeferredWork(): void;
 }

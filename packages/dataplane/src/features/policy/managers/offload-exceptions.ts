@@ -2,7 +2,7 @@ import { formatAddress, parseCidr } from "@bulrush/ip";
 import type { DataplaneHostEndpoint, ToDataplane } from "@bulrush/proto";
 import type { DesiredTables } from "../../../kernel/nftables/tables.ts";
 import type { Manager } from "./manager.ts";
-import type { LocalWorkload, WorkloadEndpoints } from "../../workload-endpoints.ts";
+import type { LocalWorkload, WorkloadEndpoints } from "../../../core/workload-endpoints.ts";
 import { flowTable, offloadExceptions } from "../render/flow-offload.ts";
 import { qosLimits } from "../render/qos-rules.ts";
 import { addressKey } from "../render/statements.ts";

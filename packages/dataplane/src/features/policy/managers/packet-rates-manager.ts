@@ -1,13 +1,13 @@
 import { compareStrings } from "@bulrush/base";
-import type { ToDataplane } from "@bulrush/proto";
+import { describeWorkload, type WorkloadEndpoints } from "../../../core/workload-endpoints.ts";
+import { Listeners } from "../../../kernel/listeners.ts";
 import type { DesiredTables } from "../../../kernel/nftables/tables.ts";
 import { layered } from "../render/layer.ts";
 import { type Direction, packetRateChain } from "../render/names.ts";
 import { packetRateDispatch, renderPacketRate } from "../render/packet-rates.ts";
 import { qosLimits } from "../render/qos-rules.ts";
-import { Listeners } from "../../../kernel/listeners.ts";
 import type { Manager } from "./manager.ts";
-import type { WorkloadEndpoints } from "../../workload-endpoints.ts";
+import type { RenderGuard } from "./render-guard.ts";
 
 const DIRECTIONS: readonly Direction[] = ["ingress", "egress"];
 
@@ -19,12 +19,14 @@ const DIRECTIONS: readonly Direction[] = ["ingress", "egress"];
 export class PacketRatesManager implements Manager {
   /** Whether any workload has a rate. Told when it changes. */
   readonly onPresenceChange: Listeners<boolean> = new Listeners();
+  readonly #guard: RenderGuard;
   readonly #tables: DesiredTables;
   readonly #endpoints: WorkloadEndpoints;
   readonly #dirty = new Set<string>();
   readonly #rates: Readonly<Record<Direction, Map<string, string>>> = { ingress: new Map(), egress: new Map() };
 
-  constructor(tables: DesiredTables, endpoints: WorkloadEndpoints) {
+  constructor(tables: DesiredTables, endpoints: WorkloadEndpoints, guard: RenderGuard) {
+    this.#guard = guard;
     this.#tables = tables;
     this.#endpoints = endpoints;
     endpoints.onInterfaceChange.add((name) => this.#dirty.add(name));
@@ -32,10 +34,6 @@ export class PacketRatesManager implements Manager {
 
   get #isPresent(): boolean {
     return this.#rates.ingress.size + this.#rates.egress.size > 0;
-  }
-
-  onUpdate(_message: ToDataplane): void {
-    // The registry of endpoints has its own ear.
   }
 
   completeDeferredWork(): void {
@@ -57,9 +55,10 @@ export class PacketRatesManager implements Manager {
   /** True when the interface has a rate now that had none, or the other way round. */
   #update(name: string, direction: Direction): boolean {
     const rates = this.#rates[direction];
-    const { packets } = qosLimits(this.#endpoints.ownerOf(name)?.endpoint.qos_controls, direction);
+    const workload = this.#endpoints.ownerOf(name);
+    const { packets } = qosLimits(workload?.endpoint.qos_controls, direction);
     const known = rates.get(name);
-    if (packets === undefined) {
+    if (workload === undefined || packets === undefined) {
       if (!rates.delete(name)) return false;
       const chain = layered("filter", packetRateChain(direction, name));
       for (const table of this.#tables.values()) table.withdrawChain(chain);
@@ -68,7 +67,12 @@ export class PacketRatesManager implements Manager {
     const text = JSON.stringify(packets);
     if (text === known) return false;
     rates.set(name, text);
-    const chain = renderPacketRate(name, direction, packets);
+    const target = {
+      object: describeWorkload(workload),
+      layer: "filter",
+      name: packetRateChain(direction, name),
+    } as const;
+    const chain = this.#guard.render(target, () => renderPacketRate(name, direction, packets));
     for (const table of this.#tables.values()) table.offerChain(chain.name, () => chain);
     return known === undefined;
   }

@@ -8,7 +8,7 @@ import type { Topology } from "../render/topology.ts";
 import { POD_SETS } from "../render/workload-match.ts";
 import { Listeners } from "../../../kernel/listeners.ts";
 import type { Manager } from "./manager.ts";
-import type { WorkloadEndpoints } from "../../workload-endpoints.ts";
+import type { WorkloadEndpoints } from "../../../core/workload-endpoints.ts";
 
 /** Where pods without a workload interface prefix are, or may appear, on this node. Interfaces are given by name. */
 export interface PodNetwork {
@@ -79,10 +79,6 @@ export class PodNetworkManager implements Manager {
       replace(POD_SETS.bridges, "ifname", network.bridges);
     }
     if (!isDeepStrictEqual(before, this.topology)) this.onTopologyChange.notify(this.topology);
-  }
-
-  onUpdate(): void {
-    // Input arrives through `setNetwork` and the endpoint registry.
   }
 
   completeDeferredWork(): void {

@@ -1,20 +1,18 @@
 import type { PolicyID, TierInfo, ToDataplane } from "@bulrush/proto";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
+import { Listeners } from "../../../kernel/listeners.ts";
 import type { DesiredTables } from "../../../kernel/nftables/tables.ts";
 import { type Layer, layered } from "../render/layer.ts";
 import { type Direction, policyWord } from "../render/names.ts";
 import { isStaged } from "../render/policy-chains.ts";
-import { groupChain, groupPolicies, type PolicyGroup, renderGroupChain } from "../render/policy-groups.ts";
-import { Listeners } from "../../../kernel/listeners.ts";
+import {
+  groupChain,
+  type GroupedTier,
+  groupPolicies,
+  type PolicyGroup,
+  renderGroupChain,
+} from "../render/policy-groups.ts";
 import type { Manager } from "./manager.ts";
-
-/** A tier in one direction, its policies in groups. */
-export interface GroupedTier {
-  readonly name: string;
-  readonly endsIn: TierInfo["default_action"];
-  /** Not empty: tiers without a policy that counts are left out. */
-  readonly groups: readonly PolicyGroup[];
-}
 
 /**
  * Which policies stand together in groups, and the chains of those that several stand in.

@@ -6,6 +6,7 @@ import { policyWord } from "../render/names.ts";
 import { type PolicyChain, policyChains, profileChains, renderPolicyChain } from "../render/policy-chains.ts";
 import type { IpSetsManager } from "./ip-sets-manager.ts";
 import type { Manager } from "./manager.ts";
+import type { RenderGuard } from "./render-guard.ts";
 
 /** A policy or a profile: its chains, and the sets that its rules look up. */
 interface Owner {
@@ -20,13 +21,15 @@ interface Owner {
  */
 export class PolicyManager implements Manager {
   readonly #config: DataplaneConfig;
+  readonly #guard: RenderGuard;
   readonly #tables: DesiredTables;
   readonly #ipSets: IpSetsManager;
   readonly #owners = new Map<string, Owner>();
   readonly #users = new Map<string, Set<string>>();
   readonly #stale = new Set<string>();
 
-  constructor(config: DataplaneConfig, tables: DesiredTables, ipSets: IpSetsManager) {
+  constructor(config: DataplaneConfig, tables: DesiredTables, ipSets: IpSetsManager, guard: RenderGuard) {
+    this.#guard = guard;
     this.#config = config;
     this.#tables = tables;
     this.#ipSets = ipSets;
@@ -59,7 +62,7 @@ export class PolicyManager implements Manager {
   }
 
   completeDeferredWork(): void {
-    for (const key of this.#stale) this.#offer(this.#owners.get(key)?.chains ?? []);
+    for (const key of this.#stale) this.#offer(key, this.#owners.get(key)?.chains ?? []);
     this.#stale.clear();
   }
 
@@ -89,11 +92,13 @@ export class PolicyManager implements Manager {
     }
   }
 
-  #offer(chains: readonly PolicyChain[]): void {
+  #offer(object: string, chains: readonly PolicyChain[]): void {
     for (const [family, table] of this.#tables)
       for (const chain of chains)
         table.offerChain(layered(chain.layer, chain.name), () =>
-          renderPolicyChain(chain, family, this.#config, this.#ipSets.lookup(family)),
+          this.#guard.render({ ...chain, object, family }, () =>
+            renderPolicyChain(chain, family, this.#config, this.#ipSets.lookup(family)),
+          ),
         );
   }
 }

@@ -1,13 +1,13 @@
 import type { ToDataplane } from "@bulrush/proto";
-import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
-import { createDesiredTables, type DesiredTables } from "../../../kernel/nftables/tables.ts";
+import type { Log } from "../../../api/handle.ts";
+import type { Host } from "../../../core/reconciler.ts";
 import type { DesiredTable } from "../../../kernel/nftables/desired-table.ts";
+import { createDesiredTables, type DesiredTables } from "../../../kernel/nftables/tables.ts";
 import { ArpManager } from "./arp-manager.ts";
 import { DscpManager } from "./dscp-manager.ts";
 import { FixedChainsManager } from "./fixed-chains-manager.ts";
 import { FloatingIpsManager } from "./floating-ips-manager.ts";
 import { HostEndpointsManager } from "./host-endpoints-manager.ts";
-import type { Interfaces } from "../../../kernel/interfaces.ts";
 import { IpSetsManager } from "./ip-sets-manager.ts";
 import type { Manager } from "./manager.ts";
 import { OffloadExceptions } from "./offload-exceptions.ts";
@@ -15,16 +15,8 @@ import { PacketRatesManager } from "./packet-rates-manager.ts";
 import { PodNetworkManager } from "./pod-network-manager.ts";
 import { PolicyGroups } from "./policy-groups.ts";
 import { PolicyManager } from "./policy-manager.ts";
+import { RenderGuard } from "./render-guard.ts";
 import { WorkloadChainsManager } from "./workload-chains-manager.ts";
-import type { WorkloadEndpoints } from "../../workload-endpoints.ts";
-
-/** Where the managers of the ruleset get what they do not work out themselves. */
-export interface RulesetInputs {
-  readonly config: DataplaneConfig;
-  readonly endpoints: WorkloadEndpoints;
-  readonly interfaces: Interfaces;
-  readonly onBadMember: (setId: string, member: string) => void;
-}
 
 /**
  * The managers that make the nf_tables ruleset, and the tables they fill.
@@ -43,18 +35,23 @@ export class RulesetManagers implements Manager {
   readonly ipSets: IpSetsManager;
   readonly hostEndpoints: HostEndpointsManager;
   readonly pods: PodNetworkManager;
+  readonly #log: Log;
+  readonly #guard = new RenderGuard();
   readonly #arp: ArpManager;
   readonly #managers: readonly Manager[];
 
-  constructor({ config, endpoints, interfaces, onBadMember }: RulesetInputs) {
+  constructor({ config, endpoints, interfaces, log }: Pick<Host, "config" | "endpoints" | "interfaces" | "log">) {
+    this.#log = log;
     this.tables = createDesiredTables(config.ipv6Support);
-    this.ipSets = new IpSetsManager(this.tables, onBadMember);
+    this.ipSets = new IpSetsManager(this.tables, (set, member) =>
+      log("error", "Ignoring invalid IP set member", { set, member }),
+    );
     this.#arp = new ArpManager(endpoints);
     this.pods = new PodNetworkManager(this.tables, endpoints);
     const groups = new PolicyGroups(config, this.tables);
-    this.hostEndpoints = new HostEndpointsManager(config, this.tables, interfaces, groups, this.pods);
-    const workloads = new WorkloadChainsManager(config, this.tables, endpoints, groups);
-    const packetRates = new PacketRatesManager(this.tables, endpoints);
+    this.hostEndpoints = new HostEndpointsManager(config, this.tables, interfaces, groups, this.pods, this.#guard);
+    const workloads = new WorkloadChainsManager(config, this.tables, endpoints, groups, this.#guard);
+    const packetRates = new PacketRatesManager(this.tables, endpoints, this.#guard);
     const floatingIps = new FloatingIpsManager(config, this.tables, endpoints);
     const dscp = new DscpManager(this.tables, this.ipSets, endpoints);
     const { hostEndpoints, ipSets, tables } = this;
@@ -80,7 +77,7 @@ export class RulesetManagers implements Manager {
       dscp,
       ...exceptions,
       fixed,
-      new PolicyManager(config, this.tables, this.ipSets),
+      new PolicyManager(config, this.tables, this.ipSets, this.#guard),
       groups,
       this.#arp,
     ];
@@ -92,7 +89,7 @@ export class RulesetManagers implements Manager {
   }
 
   onUpdate(message: ToDataplane): void {
-    for (const manager of this.#managers) manager.onUpdate(message);
+    for (const manager of this.#managers) manager.onUpdate?.(message);
   }
 
   /** True when `completeDeferredWork` has more to do, once the tables as they are now are in the kernel. */
@@ -104,5 +101,6 @@ export class RulesetManagers implements Manager {
   completeDeferredWork(): void {
     for (const manager of this.#managers) manager.completeDeferredWork();
     for (const table of this.allTables) table.settle();
+    this.#guard.report(this.#log);
   }
 }

@@ -1,8 +1,14 @@
 import { compareStrings } from "@bulrush/base";
-import { parseCidr } from "@bulrush/ip";
+import { type Family, parseCidr } from "@bulrush/ip";
 import type { ChainState } from "@bulrush/nftables";
-import type { ToDataplane } from "@bulrush/proto";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
+import {
+  addressesOf,
+  describeWorkload,
+  type LocalWorkload,
+  type WorkloadEndpoints,
+} from "../../../core/workload-endpoints.ts";
+import { Listeners } from "../../../kernel/listeners.ts";
 import type { DesiredTables } from "../../../kernel/nftables/tables.ts";
 import { formatBindingRecord } from "../render/binding-record.ts";
 import { workloadDispatch } from "../render/dispatch.ts";
@@ -12,13 +18,11 @@ import { layered } from "../render/layer.ts";
 import { connectionLimitChain, type Direction, endpointChain } from "../render/names.ts";
 import { qosLimits, renderConnectionLimit } from "../render/qos-rules.ts";
 import { rpfSkipChain } from "../render/raw-chains.ts";
-import type { Family } from "../render/statements.ts";
 import { CHAIN } from "../render/topology.ts";
 import { hairpinMatch } from "../render/workload-match.ts";
-import { Listeners } from "../../../kernel/listeners.ts";
 import type { Manager } from "./manager.ts";
 import type { PolicyGroups } from "./policy-groups.ts";
-import { addressesOf, type LocalWorkload, type WorkloadEndpoints } from "../../workload-endpoints.ts";
+import type { RenderGuard } from "./render-guard.ts";
 
 const LAYER = "filter";
 const DIRECTIONS: readonly Direction[] = ["ingress", "egress"];
@@ -32,6 +36,7 @@ export class WorkloadChainsManager implements Manager {
   /** Whether any workload is down by its owner's wish. Told when it changes. */
   readonly onAdminDownChange: Listeners<boolean> = new Listeners();
   readonly #config: DataplaneConfig;
+  readonly #guard: RenderGuard;
   readonly #tables: DesiredTables;
   readonly #endpoints: WorkloadEndpoints;
   readonly #groups: PolicyGroups;
@@ -44,7 +49,14 @@ export class WorkloadChainsManager implements Manager {
   /** The dispatch maps contain addresses, which can change while the interface name stays the same. */
   #hasBridged = false;
 
-  constructor(config: DataplaneConfig, tables: DesiredTables, endpoints: WorkloadEndpoints, groups: PolicyGroups) {
+  constructor(
+    config: DataplaneConfig,
+    tables: DesiredTables,
+    endpoints: WorkloadEndpoints,
+    groups: PolicyGroups,
+    guard: RenderGuard,
+  ) {
+    this.#guard = guard;
     this.#config = config;
     this.#tables = tables;
     this.#endpoints = endpoints;
@@ -53,10 +65,6 @@ export class WorkloadChainsManager implements Manager {
       for (const name of this.#offered) this.#dirty.add(name);
     });
     endpoints.onInterfaceChange.add((name) => this.#dirty.add(name));
-  }
-
-  onUpdate(_message: ToDataplane): void {
-    // The registry of endpoints has its own ear.
   }
 
   completeDeferredWork(): void {
@@ -96,27 +104,38 @@ export class WorkloadChainsManager implements Manager {
 
   #offer(name: string, workload: LocalWorkload): void {
     const { endpoint } = workload;
+    const owner = { object: describeWorkload(workload), layer: LAYER } as const;
     for (const direction of DIRECTIONS) {
       const chainName = endpointChain("workload", direction, name);
       const tiers = this.#groups.group(endpoint.tiers, direction);
       const { connections } = qosLimits(endpoint.qos_controls, direction);
-      this.#offerLimit(name, direction, connections);
+      const limitName = connectionLimitChain(direction, name);
+      for (const table of this.#tables.values())
+        if (connections === undefined) table.withdrawChain(layered(LAYER, limitName));
+        else
+          table.offerChain(layered(LAYER, limitName), () =>
+            this.#guard.render({ ...owner, name: limitName }, () =>
+              renderConnectionLimit(name, direction, connections, this.#config),
+            ),
+          );
       this.#groups.use(chainName, LAYER, direction, tiers);
       const render = (family: Family): ChainState =>
-        renderEndpointChain(
-          {
-            name: chainName,
-            layer: LAYER,
-            direction,
-            kind: "workload",
-            hairpin: hairpinMatch(workload, direction === "egress" ? "out" : "in", family),
-            bindingRecord: formatBindingRecord(workload),
-            adminUp: endpoint.state === "active",
-            tiers,
-            profiles: endpoint.profile_ids,
-            ...(connections === undefined ? {} : { connectionLimitChain: connectionLimitChain(direction, name) }),
-          },
-          this.#config,
+        this.#guard.render({ ...owner, name: chainName, family }, () =>
+          renderEndpointChain(
+            {
+              name: chainName,
+              layer: LAYER,
+              direction,
+              kind: "workload",
+              hairpin: hairpinMatch(workload, direction === "egress" ? "out" : "in", family),
+              bindingRecord: formatBindingRecord(workload),
+              adminUp: endpoint.state === "active",
+              tiers,
+              profiles: endpoint.profile_ids,
+              ...(connections === undefined ? {} : { connectionLimitChain: limitName }),
+            },
+            this.#config,
+          ),
         );
       // Only the chain of a bridged pod depends on the family. Otherwise both tables share one object.
       let shared: ChainState | undefined;
@@ -127,20 +146,14 @@ export class WorkloadChainsManager implements Manager {
     }
   }
 
-  #offerLimit(name: string, direction: Direction, connections: number | undefined): void {
-    const limit =
-      connections === undefined ? undefined : renderConnectionLimit(name, direction, connections, this.#config);
-    for (const table of this.#tables.values())
-      if (limit === undefined) table.withdrawChain(layered(LAYER, connectionLimitChain(direction, name)));
-      else table.offerChain(limit.name, () => limit);
-  }
-
   #withdraw(name: string): void {
     for (const direction of DIRECTIONS) {
-      this.#offerLimit(name, direction, undefined);
       const chainName = endpointChain("workload", direction, name);
       this.#groups.use(chainName, LAYER, direction, []);
-      for (const table of this.#tables.values()) table.withdrawChain(layered(LAYER, chainName));
+      for (const table of this.#tables.values()) {
+        table.withdrawChain(layered(LAYER, chainName));
+        table.withdrawChain(layered(LAYER, connectionLimitChain(direction, name)));
+      }
     }
   }
 

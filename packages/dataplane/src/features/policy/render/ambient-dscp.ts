@@ -1,3 +1,4 @@
+import type { Family } from "@bulrush/ip";
 import type { RuleState } from "@bulrush/nftables";
 import type { DataplaneRule } from "@bulrush/proto";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
@@ -5,7 +6,7 @@ import { rule } from "./layer.ts";
 import { matchBlocks } from "./rule/match-blocks.ts";
 import { ruleMatch } from "./rule/rule-match.ts";
 import type { SetLookup } from "./set-shape.ts";
-import { COUNTER, type Family, newFlow } from "./statements.ts";
+import { COUNTER, newFlow } from "./statements.ts";
 import type { Topology } from "./topology.ts";
 import { workloadMatches } from "./workload-match.ts";
 

@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import { addressesOf, type LocalWorkload, workloadKey } from "../../workload-endpoints.ts";
+import { addressesOf, type LocalWorkload, workloadKey } from "../../../core/workload-endpoints.ts";
 
 /**
  * A discovered pod's chains carry a comment that records its binding, so that the next run of the agent can restore it.

@@ -10,9 +10,8 @@
  * so they must be dropped here.
  */
 import type { BaseChain, ChainState, PayloadField, RuleState, Statement, VerdictMapState } from "@bulrush/nftables";
-import { addressesOf, type BridgedWorkload } from "../../workload-endpoints.ts";
-import { HOOK_CHAIN } from "./hook-chain.ts";
-import { chain, commented, layered, rule } from "./layer.ts";
+import { addressesOf, type BridgedWorkload } from "../../../core/workload-endpoints.ts";
+import { chain, commented, HOOK_CHAIN, layered, rule } from "./layer.ts";
 import { type Direction, endpointChain } from "./names.ts";
 import { renderPacketRate } from "./packet-rates.ts";
 import { qosLimits } from "./qos-rules.ts";

@@ -1,7 +1,8 @@
+import type { Family } from "@bulrush/ip";
 import type { ChainState, RuleState, Statement, Verdict, VerdictMapState } from "@bulrush/nftables";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import { chain, commented, type Layer, layered, rule } from "./layer.ts";
-import { addressKey, type Family, goto, RETURN, verdict } from "./statements.ts";
+import { addressKey, goto, RETURN, verdict } from "./statements.ts";
 import { deny } from "./verdicts.ts";
 import { addressOn, interfaceOn, isPodBridge, type PacketSide } from "./workload-match.ts";
 

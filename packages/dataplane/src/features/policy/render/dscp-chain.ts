@@ -1,3 +1,4 @@
+import type { Family } from "@bulrush/ip";
 import type { ChainState, RuleState } from "@bulrush/nftables";
 import type { DataplaneRule } from "@bulrush/proto";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
@@ -6,7 +7,7 @@ import { POOL_SETS } from "./nat-chains.ts";
 import { matchBlocks } from "./rule/match-blocks.ts";
 import { ruleMatch } from "./rule/rule-match.ts";
 import type { SetLookup } from "./set-shape.ts";
-import { address, COUNTER, equals, type Family, fibType, jump, match, RETURN, verdict } from "./statements.ts";
+import { address, COUNTER, equals, fibType, jump, match, RETURN, verdict } from "./statements.ts";
 import { CHAIN } from "./topology.ts";
 
 /** Id of the set of endpoints that have a DSCP. */

@@ -1,11 +1,10 @@
 import type { ChainState, RuleState, Statement } from "@bulrush/nftables";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
-import { flowLogRules } from "./flow-log-rule.ts";
 import { decide } from "./decision-chains.ts";
+import { flowLogRules } from "./flow-log-rule.ts";
 import { chain, commented, type Layer, layered, rule } from "./layer.ts";
-import type { GroupedTier } from "../managers/policy-groups.ts";
 import { type Direction, profileChain } from "./names.ts";
-import { groupChain, STRIDE } from "./policy-groups.ts";
+import { groupChain, type GroupedTier, STRIDE } from "./policy-groups.ts";
 import { commentText } from "./rule/comment.ts";
 import {
   clearMark,
@@ -207,7 +206,8 @@ function endRules(input: EndpointChainInput, config: DataplaneConfig): RuleState
       // Without apply-on-forward policy, forwarded packets are none of the host endpoint's business. With it, what
       // every tier has passed is left to the workload chains that follow.
       return input.tiers.length > 0 ? [] : [rule(setMark(accept), verdict(RETURN))];
-    default:
+    case "workload":
+    case "host":
       return [
         ...input.profiles.flatMap((profile) => [
           rule(jump(layered(layer, profileChain(direction, profile)))),

@@ -1,20 +1,8 @@
-import { parseCidr } from "@bulrush/ip";
+import { type Family, parseCidr } from "@bulrush/ip";
 import type { ChainState, RuleState, Statement } from "@bulrush/nftables";
 import type { DataplaneConfig, FailsafePort } from "../../../config/dataplane-config.ts";
 import { chain, commented, type Layer, rule } from "./layer.ts";
-import {
-  ACCEPT,
-  address,
-  COUNTER,
-  equals,
-  type Family,
-  icmpv6Types,
-  inNet,
-  meta,
-  port,
-  type Side,
-  verdict,
-} from "./statements.ts";
+import { ACCEPT, address, COUNTER, equals, icmpv6Types, inNet, meta, port, type Side, verdict } from "./statements.ts";
 import { CHAIN } from "./topology.ts";
 
 /**

@@ -1,8 +1,10 @@
-import { parseCidr } from "@bulrush/ip";
+import { type Family, parseCidr } from "@bulrush/ip";
 import type { ChainState, RuleState } from "@bulrush/nftables";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
+import { BRIDGED_ICMPV6 } from "./bridge-chains.ts";
 import { flowOffloadRules } from "./flow-offload.ts";
 import { chain, commented, layered, rule } from "./layer.ts";
+import { hostServices } from "./openstack-rules.ts";
 import type { SetLookup } from "./set-shape.ts";
 import {
   ACCEPT,
@@ -13,7 +15,6 @@ import {
   DROP,
   equals,
   established,
-  type Family,
   goto,
   icmpv6Types,
   inNet,
@@ -27,11 +28,9 @@ import {
   withoutFlow,
 } from "./statements.ts";
 import { CHAIN, type Topology } from "./topology.ts";
-import { allow, deny } from "./verdicts.ts";
 import { ipipInput, ipipOutput, vxlanInput, vxlanOutput, wireguardInput, wireguardOutput } from "./tunnel-rules.ts";
+import { allow, deny } from "./verdicts.ts";
 import { isPodBridge, workloadMatches } from "./workload-match.ts";
-import { BRIDGED_ICMPV6 } from "./bridge-chains.ts";
-import { hostServices } from "./openstack-rules.ts";
 
 const LAYER = "filter";
 

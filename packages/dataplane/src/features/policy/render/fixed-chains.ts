@@ -1,3 +1,4 @@
+import type { Family } from "@bulrush/ip";
 import type { BaseChain, ChainState, RuleState } from "@bulrush/nftables";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import { decisionChains } from "./decision-chains.ts";
@@ -10,13 +11,12 @@ import {
   outputChain,
   workloadToHostChain,
 } from "./filter-chains.ts";
-import { HOOK_CHAIN } from "./hook-chain.ts";
-import { type Layer, layered, rule } from "./layer.ts";
+import { HOOK_CHAIN, type Layer, layered, rule } from "./layer.ts";
 import { manglePostroutingChain, manglePreroutingChain } from "./mangle-chains.ts";
 import { hasPostrouting, natOutputChain, natPostroutingChain, natPreroutingChain } from "./nat-chains.ts";
 import { marksPlainPackets, rawOutputChain, rawPreroutingChain, wireguardIncomingChain } from "./raw-chains.ts";
 import type { SetLookup } from "./set-shape.ts";
-import { type Family, jump } from "./statements.ts";
+import { jump } from "./statements.ts";
 import { CHAIN, type Topology } from "./topology.ts";
 
 /** The chains that do not belong to one endpoint, policy or profile. */

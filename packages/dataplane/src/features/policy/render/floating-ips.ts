@@ -1,6 +1,7 @@
+import type { Family } from "@bulrush/ip";
 import type { ChainState } from "@bulrush/nftables";
 import { chain, commented } from "./layer.ts";
-import { address, COUNTER, equals, type Family } from "./statements.ts";
+import { address, COUNTER, equals } from "./statements.ts";
 import { CHAIN } from "./topology.ts";
 
 /** An address of the outside and that of the workload that has it. */

@@ -1,6 +1,7 @@
 import type { RuleState, Statement } from "@bulrush/nftables";
+import type { FlowSource } from "../../../api/flow-record.ts";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
-import { FLOW_LOG_GROUPS, type FlowSource, formatFlowPrefix } from "./flow-prefix.ts";
+import { FLOW_LOG_GROUPS, formatFlowPrefix } from "./flow-prefix.ts";
 
 /** What one rule may hand up: more is still judged, and not told. */
 const PER_SECOND = 10;

@@ -1,8 +1,9 @@
+import type { Family } from "@bulrush/ip";
 import type { FlowtableState, RuleState } from "@bulrush/nftables";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import { rule } from "./layer.ts";
 import { setName } from "./names.ts";
-import { address, established, type Family, inInterfaces, notInSet, outInterfaces } from "./statements.ts";
+import { address, established, inInterfaces, notInSet, outInterfaces } from "./statements.ts";
 
 /** The flow table of each family's table. */
 const FLOW_TABLE = "calico";

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import type { FlowSource } from "../../../api/flow-record.ts";
+import { formatFlowPrefix, parseFlowPrefix } from "./flow-prefix.ts";
 import fc from "fast-check";
-import { type FlowSource, formatFlowPrefix, parseFlowPrefix } from "./flow-prefix.ts";
 
 const SOURCE: FlowSource = {
   verdict: "deny",

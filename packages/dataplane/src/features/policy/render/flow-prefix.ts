@@ -1,20 +1,9 @@
 import { createHash } from "node:crypto";
+import type { FlowSource } from "../../../api/flow-record.ts";
 import type { Direction } from "./names.ts";
 
 /** The packet log's groups: what comes to an endpoint, and what leaves it. As in the reference system. */
 export const FLOW_LOG_GROUPS: Readonly<Record<Direction, number>> = { ingress: 1, egress: 2 };
-
-/** What a prefix of the packet log says: whose rule it was, and what it did. */
-export interface FlowSource {
-  readonly verdict: "deny" | "log";
-  readonly direction: Direction;
-  /** "" for profiles, and where no tier has decided. */
-  readonly tier: string;
-  /** "np/default/allow-dns", "gnp/base"; "profile NAME"; "" for the ends of tiers and endpoints. */
-  readonly policy: string;
-  /** "rule 0"; "end of tier"; "no profile". */
-  readonly rule: string;
-}
 
 const MARK = "B1";
 const SEPARATOR = "|";

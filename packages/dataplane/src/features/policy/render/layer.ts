@@ -22,3 +22,12 @@ export function rule(...statements: readonly Statement[]): RuleState {
 export function commented(comment: string, ...statements: readonly Statement[]): RuleState {
   return { statements, comment };
 }
+
+/** The base chain of a hook, without the layer. */
+export const HOOK_CHAIN = {
+  prerouting: "PREROUTING",
+  input: "INPUT",
+  forward: "FORWARD",
+  output: "OUTPUT",
+  postrouting: "POSTROUTING",
+} as const;

@@ -1,19 +1,11 @@
+import type { Family } from "@bulrush/ip";
 import type { ChainState } from "@bulrush/nftables";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import { ambientDscpRules } from "./ambient-dscp.ts";
 import { dscpRules } from "./dscp-chain.ts";
 import { chain, layered, rule } from "./layer.ts";
 import type { SetLookup } from "./set-shape.ts";
-import {
-  clearMark,
-  destinationTranslated,
-  established,
-  type Family,
-  jump,
-  marked,
-  RETURN,
-  verdict,
-} from "./statements.ts";
+import { clearMark, destinationTranslated, established, jump, marked, RETURN, verdict } from "./statements.ts";
 import { CHAIN, type Topology } from "./topology.ts";
 import { allow } from "./verdicts.ts";
 

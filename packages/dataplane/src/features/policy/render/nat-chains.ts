@@ -1,16 +1,16 @@
+import type { Family } from "@bulrush/ip";
 import type { ChainState, RuleState, Statement } from "@bulrush/nftables";
 import type { DataplaneRule } from "@bulrush/proto";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
-import { IPIP_DEVICE } from "../../overlay/ipip-device.ts";
-import { VXLAN_DEVICE } from "../../overlay/vxlan-device.ts";
+import { IPIP_DEVICE, VXLAN_DEVICE } from "../../../kernel/interface-names.ts";
 import { chain, commented, layered, rule } from "./layer.ts";
+import { metadataTranslation } from "./openstack-rules.ts";
 import { matchBlocks } from "./rule/match-blocks.ts";
 import { ruleMatch } from "./rule/rule-match.ts";
 import type { SetLookup } from "./set-shape.ts";
-import { COUNTER, type Family, isPort, isProtocol, jump, outInterface, outInterfaces } from "./statements.ts";
+import { COUNTER, isPort, isProtocol, jump, outInterface, outInterfaces } from "./statements.ts";
 import { CHAIN, type Topology } from "./topology.ts";
 import { HOST_SETS, portsBesideVxlan, tunnelMasquerade } from "./tunnel-rules.ts";
-import { metadataTranslation } from "./openstack-rules.ts";
 
 /** Ids of the sets of pool networks. */
 export const POOL_SETS = {

@@ -1,7 +1,8 @@
+import type { Family } from "@bulrush/ip";
 import type { RuleState } from "@bulrush/nftables";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import { commented } from "./layer.ts";
-import { ACCEPT, address, COUNTER, equals, type Family, marked, meta, port, verdict } from "./statements.ts";
+import { ACCEPT, address, COUNTER, equals, marked, meta, port, verdict } from "./statements.ts";
 
 /** What virtual machines ask for their metadata, by HTTP. */
 const METADATA_ADDRESS = "169.254.169.254";

@@ -1,3 +1,4 @@
+import type { Family } from "@bulrush/ip";
 import type { ChainState } from "@bulrush/nftables";
 import type { DataplanePolicy, DataplaneProfile, DataplaneRule, PolicyID } from "@bulrush/proto";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
@@ -6,7 +7,6 @@ import { type Direction, policyChain, profileChain } from "./names.ts";
 import type { RuleOwner } from "./rule/log-prefix.ts";
 import { renderRules } from "./rule/render-rule.ts";
 import type { SetLookup } from "./set-shape.ts";
-import type { Family } from "./statements.ts";
 
 /** One direction of a policy or profile in one layer, before it is rendered for a family. */
 export interface PolicyChain {

@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import type { ChainState, RuleState } from "@bulrush/nftables";
-import type { PolicyID } from "@bulrush/proto";
+import type { PolicyID, TierInfo } from "@bulrush/proto";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import { chain, type Layer, layered, rule } from "./layer.ts";
 import { type Direction, policyChain, policyWord } from "./names.ts";
@@ -63,4 +63,12 @@ export function renderGroupChain(
     rules.push(isFirst ? rule(target) : rule(unmarked(decided), target));
   }
   return chain(layer, groupChain(direction, group), rules);
+}
+
+/** A tier in one direction, its policies in groups. */
+export interface GroupedTier {
+  readonly name: string;
+  readonly endsIn: TierInfo["default_action"];
+  /** Not empty: tiers without a policy that counts are left out. */
+  readonly groups: readonly PolicyGroup[];
 }

@@ -1,13 +1,14 @@
+import type { Family } from "@bulrush/ip";
 import type { ChainState, RuleState } from "@bulrush/nftables";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import { chain, commented, layered, rule } from "./layer.ts";
+import { dhcpRequest } from "./openstack-rules.ts";
 import {
   ACCEPT,
   address,
   clearMark,
   COUNTER,
   equals,
-  type Family,
   inNet,
   jump,
   marked,
@@ -18,10 +19,9 @@ import {
   verdict,
 } from "./statements.ts";
 import { CHAIN, type Topology } from "./topology.ts";
-import { deny } from "./verdicts.ts";
 import { vxlanUntracked } from "./tunnel-rules.ts";
+import { deny } from "./verdicts.ts";
 import { FROM_UNCLASSIFIED_VETH, isNotPodBridge, workloadMatches } from "./workload-match.ts";
-import { dhcpRequest } from "./openstack-rules.ts";
 
 const LAYER = "raw";
 const NO_ROUTE_BACK = equals({ kind: "fib", result: "oif", flags: ["saddr", "mark", "iif"] }, 0);

@@ -1,14 +1,17 @@
-import { CT_STATE, CT_STATUS, shareStatement } from "@bulrush/nftables";
-import type {
-  CtKey,
-  KeyField,
-  Literal,
-  MetaKey,
-  Operand,
-  PayloadField,
-  Right,
-  Statement,
-  Verdict,
+import type { Family } from "@bulrush/ip";
+import {
+  CT_STATE,
+  CT_STATUS,
+  type CtKey,
+  type KeyField,
+  type Literal,
+  type MetaKey,
+  type Operand,
+  type PayloadField,
+  type Right,
+  shareStatement,
+  type Statement,
+  type Verdict,
 } from "@bulrush/nftables";
 
 /**
@@ -34,7 +37,6 @@ function sharing<K, S extends Statement>(make: (argument: K) => S): (argument: K
 }
 
 export type Side = "src" | "dst";
-export type Family = 4 | 6;
 
 export const ACCEPT: Verdict = { kind: "accept" };
 export const DROP: Verdict = { kind: "drop" };

@@ -1,11 +1,12 @@
+import type { Family } from "@bulrush/ip";
 import type { RuleState, Statement } from "@bulrush/nftables";
-import type { DataplaneRule } from "@bulrush/proto";
+import type { DataplaneRule, RouteUpdate } from "@bulrush/proto";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
 import { commented, rule } from "./layer.ts";
 import { matchBlocks } from "./rule/match-blocks.ts";
 import { ruleMatch } from "./rule/rule-match.ts";
 import type { SetLookup } from "./set-shape.ts";
-import { COUNTER, equals, type Family, fibType, isPort, isProtocol, meta, outInterface, port } from "./statements.ts";
+import { COUNTER, equals, fibType, isPort, isProtocol, meta, outInterface, port } from "./statements.ts";
 import { allow, deny } from "./verdicts.ts";
 
 /** Ids of the sets of hosts. */
@@ -164,4 +165,9 @@ export function portsBesideVxlan({ vxlanPort }: DataplaneConfig): { readonly fir
   return above >= below
     ? { first: Math.max(LOWEST_PORT, vxlanPort + 1), last: HIGHEST_PORT }
     : { first: LOWEST_PORT, last: vxlanPort - 1 };
+}
+
+/** True for this host's own address in the tunnel of IP in IP, which the graph tells as a route. IPv4 only. */
+export function isOwnIpipAddress({ dst, tunnel_type: tunnel, types }: RouteUpdate): boolean {
+  return types.includes("LOCAL_TUNNEL") && tunnel.ipip && !dst.includes(":");
 }

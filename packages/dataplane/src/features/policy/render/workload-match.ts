@@ -1,7 +1,8 @@
+import type { Family } from "@bulrush/ip";
 import type { Operand, Statement } from "@bulrush/nftables";
 import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
-import { addressesOf, type LocalWorkload } from "../../workload-endpoints.ts";
-import { address, equals, type Family, inSet, match, meta, notInSet } from "./statements.ts";
+import { addressesOf, type LocalWorkload } from "../../../core/workload-endpoints.ts";
+import { address, equals, inSet, match, meta, notInSet } from "./statements.ts";
 import type { Topology } from "./topology.ts";
 
 /** The side of a packet to look at: input interface and source, or output interface and destination. */

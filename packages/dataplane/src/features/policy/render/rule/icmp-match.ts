@@ -1,6 +1,7 @@
+import type { Family } from "@bulrush/ip";
 import type { Statement } from "@bulrush/nftables";
 import type { DataplaneRule, IcmpMatch } from "@bulrush/proto";
-import { equals, type Family, match, meta, payload } from "../statements.ts";
+import { equals, match, meta, payload } from "../statements.ts";
 import { EVERY, type FieldMatch, NEVER } from "./net-match.ts";
 import { protocolLiteral } from "./protocol.ts";
 

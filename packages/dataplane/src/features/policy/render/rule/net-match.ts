@@ -1,7 +1,7 @@
 import { must } from "@bulrush/base";
-import { formatCidr, maskCidr, parseCidr } from "@bulrush/ip";
+import { type Family, formatCidr, maskCidr, parseCidr } from "@bulrush/ip";
 import type { Statement } from "@bulrush/nftables";
-import { address, type Family, inNet, notInNet, type Side } from "../statements.ts";
+import { address, inNet, notInNet, type Side } from "../statements.ts";
 
 /** What a field of a rule asks of a packet of one family. */
 export type FieldMatch =

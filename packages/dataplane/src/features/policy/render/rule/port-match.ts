@@ -1,7 +1,8 @@
+import type { Family } from "@bulrush/ip";
 import type { Right, Statement } from "@bulrush/nftables";
 import type { PortRange } from "@bulrush/proto";
 import type { SetLookup } from "../set-shape.ts";
-import { addressAndPort, type Family, inSet, isPort, match, notInSet, port, type Side } from "../statements.ts";
+import { addressAndPort, inSet, isPort, match, notInSet, port, type Side } from "../statements.ts";
 import { anyOf, EVERY, type FieldMatch } from "./net-match.ts";
 
 /** Slots of one block of ports; a range takes two. */

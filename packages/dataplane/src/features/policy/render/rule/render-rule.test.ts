@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
+import type { Family } from "@bulrush/ip";
 import { ruleKey } from "@bulrush/nftables";
 import type { DataplaneRule, RuleProtocol } from "@bulrush/proto";
-import fc from "fast-check";
 import { parseDataplaneConfig } from "../../../../config/parse-config.ts";
 import { rule } from "../../../../testing/messages.ts";
-import type { Family } from "../statements.ts";
 import { renderRules, type RuleContext } from "./render-rule.ts";
 import { ruleMatch } from "./rule-match.ts";
+import fc from "fast-check";
 
 const { config } = parseDataplaneConfig(new Map([["LogActionRateLimit", "5/minute"]]));
 

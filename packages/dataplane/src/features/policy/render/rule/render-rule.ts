@@ -1,13 +1,14 @@
 import { unreachable } from "@bulrush/base";
+import type { Family } from "@bulrush/ip";
 import type { RuleState, Statement } from "@bulrush/nftables";
 import type { DataplaneRule } from "@bulrush/proto";
 import type { DataplaneConfig } from "../../../../config/dataplane-config.ts";
+import { decide } from "../decision-chains.ts";
 import { flowLogRules } from "../flow-log-rule.ts";
 import type { Layer } from "../layer.ts";
 import { type Direction, policyWord } from "../names.ts";
 import type { SetLookup } from "../set-shape.ts";
-import { decide } from "../decision-chains.ts";
-import { COUNTER, type Family } from "../statements.ts";
+import { COUNTER } from "../statements.ts";
 import { deny } from "../verdicts.ts";
 import { ruleComment } from "./comment.ts";
 import { logPrefix, type RuleOwner } from "./log-prefix.ts";

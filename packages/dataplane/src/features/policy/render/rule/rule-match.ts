@@ -1,7 +1,8 @@
+import type { Family } from "@bulrush/ip";
 import type { Operand, Statement } from "@bulrush/nftables";
 import type { DataplaneRule } from "@bulrush/proto";
 import type { SetLookup } from "../set-shape.ts";
-import { address, addressAndPort, type Family, isProtocol, match, meta, type Side } from "../statements.ts";
+import { address, addressAndPort, isProtocol, match, meta, type Side } from "../statements.ts";
 import { matchIcmpFields } from "./icmp-match.ts";
 import { type FieldMatch, matchNets, matchNoNets } from "./net-match.ts";
 import { hasPorts, matchNoPorts, matchPorts } from "./port-match.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { canBeInterface } from "./interface-name.ts";
+import { canBeInterface } from "./interface-names.ts";
 
 it("canBeInterface() holds names to what the kernel takes", () => {
   for (const name of ["eth0", "cali89012345678", "*", "a.b", "...", 'cali"', "califé"])

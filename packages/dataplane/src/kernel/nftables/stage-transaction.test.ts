@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { type SetShape, Transaction } from "@bulrush/nftables";
-import { setsAhead } from "./sets-ahead.ts";
+import { type NftOperation, type SetShape, Transaction } from "@bulrush/nftables";
+import { setsAhead, wakingAhead } from "./stage-transaction.ts";
 
 const TABLE = { family: "ip", name: "calico" } as const;
 const HASH: SetShape = { name: "hash", key: ["ipv4_addr"], interval: false };
@@ -75,4 +75,43 @@ describe("setsAhead()", () => {
     const transaction = new Transaction().deleteSet(ip6, "nets").addSet(ip6, NETS).addSet(TABLE, NETS);
     assert.deepEqual(parts(transaction), ["add-set nets", "delete-set nets, add-set nets"]);
   });
+});
+
+const DORMANT = { family: "ip", name: "calico" } as const;
+const DORMANT6 = { family: "ip6", name: "calico" } as const;
+
+const familyParts = (transaction: Transaction): string[][] =>
+  wakingAhead(transaction).map(({ operations }) =>
+    operations.map((one: NftOperation) => `${one.kind} ${one.table.family}`),
+  );
+
+describe("wakingAhead()", () => {
+  it("puts ahead what wakes tables, of all families", () =>
+    assert.deepEqual(
+      familyParts(
+        new Transaction()
+          .addTable(DORMANT, false)
+          .addChain(DORMANT, "a")
+          .addTable(DORMANT6, false)
+          .addChain(DORMANT6, "a"),
+      ),
+      [
+        ["add-table ip", "add-table ip6"],
+        ["add-chain ip", "add-chain ip6"],
+      ],
+    ));
+
+  it("has room for the rules of a large host", () => {
+    const transaction = new Transaction().addTable(DORMANT, false);
+    for (let i = 0; i < 300_000; i++) transaction.addRule(DORMANT, "c", { statements: [] });
+    assert.deepEqual(
+      wakingAhead(transaction).map(({ operations }) => operations.length),
+      [1, 300_000],
+    );
+  });
+
+  it("cuts nothing where no table is woken", () =>
+    assert.deepEqual(familyParts(new Transaction().addTable(DORMANT).addChain(DORMANT, "a")), [
+      ["add-table ip", "add-chain ip"],
+    ]));
 });

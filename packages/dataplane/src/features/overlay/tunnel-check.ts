@@ -1,8 +1,9 @@
+import type { Family } from "@bulrush/ip";
 import type { HostMetadataUpdate, ToDataplane } from "@bulrush/proto";
-import type { DataplaneConfig } from "../../config/dataplane-config.ts";
-import type { WorkloadEndpoints } from "../workload-endpoints.ts";
-import type { Family } from "../policy/render/statements.ts";
 import type { ProtectionProblem } from "../../api/protection.ts";
+import type { DataplaneConfig } from "../../config/dataplane-config.ts";
+import type { ApplyContext, Reconciler } from "../../core/reconciler.ts";
+import type { WorkloadEndpoints } from "../../core/workload-endpoints.ts";
 
 /** Why this node's end of a tunnel does not work. Trouble with a remote node is not a fault of this node. */
 export type TunnelFault =
@@ -24,7 +25,7 @@ export interface Tunnel {
 }
 
 /** Reports the tunnels that are enabled but cannot be built. */
-export class TunnelCheck {
+export class TunnelCheck implements Reconciler {
   readonly #config: DataplaneConfig;
   readonly #endpoints: WorkloadEndpoints;
   readonly #tunnels: readonly Tunnel[];
@@ -42,9 +43,9 @@ export class TunnelCheck {
     else if (message.msg === "HostMetadataRemove") this.#node = undefined;
   }
 
-  problems(): ProtectionProblem[] {
-    if (this.#config.routeSyncDisabled) return [];
-    return this.#tunnels.flatMap((tunnel): ProtectionProblem[] => {
+  apply({ protection }: ApplyContext): void {
+    if (this.#config.routeSyncDisabled) return;
+    protection.problems = this.#tunnels.flatMap((tunnel): ProtectionProblem[] => {
       const state = tunnel.state();
       const found = state && this.#diagnose(state);
       if (state === undefined || found === undefined || !this.#uses(state.family)) return [];

@@ -1,7 +1,7 @@
 import { compareStrings } from "@bulrush/base";
 import { type Family, formatAddress, isHostCidr, parseCidr } from "@bulrush/ip";
 import type { DataplaneWorkloadEndpoint, ToDataplane, WorkloadEndpointID } from "@bulrush/proto";
-import { canBeInterface } from "../kernel/interface-name.ts";
+import { canBeInterface } from "../kernel/interface-names.ts";
 import { Listeners } from "../kernel/listeners.ts";
 
 /** How another CNI plugin attached a pod: by a veth with a host route, or by a veth that is a bridge port. */
@@ -34,6 +34,11 @@ export function addressesOf({ ipv4_nets, ipv6_nets }: DataplaneWorkloadEndpoint,
     const cidr = parseCidr(net);
     return cidr !== undefined && isHostCidr(cidr) && cidr.family === (family ?? cidr.family) ? formatAddress(cidr) : [];
   });
+}
+
+/** Names the endpoint in log entries. */
+export function describeWorkload({ id }: LocalWorkload): string {
+  return `workload endpoint ${id.workload} ${id.endpoint}`;
 }
 
 /** One text for an id; ids in order of these texts are in order of orchestrator, workload, endpoint. */

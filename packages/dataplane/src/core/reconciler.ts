@@ -1,0 +1,116 @@
+import { type Clock, CodedError, messageOf } from "@bulrush/base";
+import type { ToDataplane } from "@bulrush/proto";
+import type { DriftItem } from "../api/drift-report.ts";
+import type { Log } from "../api/handle.ts";
+import type { ProtectionProblem } from "../api/protection.ts";
+import type { DataplaneCounters, FromDataplane } from "../api/status.ts";
+import type { DataplaneConfig } from "../config/dataplane-config.ts";
+import type { AddressRemoval, RouteChange } from "../kernel/interface-monitor.ts";
+import type { Interfaces } from "../kernel/interfaces.ts";
+import type { Kernel } from "../kernel/kernel.ts";
+import type { WorkloadEndpoints } from "./workload-endpoints.ts";
+
+/** The state and services that all reconcilers of one dataplane share. */
+export interface Host {
+  readonly config: DataplaneConfig;
+  readonly kernel: Kernel;
+  readonly clock: Clock;
+  readonly interfaces: Interfaces;
+  readonly endpoints: WorkloadEndpoints;
+  /** Published with every status. */
+  readonly counters: DataplaneCounters;
+  /** Aborts when the dataplane stops. */
+  readonly signal: AbortSignal;
+  readonly log: Log;
+  /** Requests an apply within `delayMs` (default: now). During an apply, use {@link ApplyContext.requeueAt}. */
+  readonly requestApply: (delayMs?: number) => void;
+}
+
+/**
+ * Keeps one part of the host in its desired state. `loop/reconcilers.ts` lists all reconcilers, and each method is
+ * called in the order of that list. Implement only the methods you need.
+ */
+export interface Reconciler {
+  /** Opens subscriptions. Called once, after the interfaces are listed and before the first message. */
+  start?(): void;
+  /** Receives every message, never during an apply. Must not do I/O. */
+  onUpdate?(message: ToDataplane): void;
+  /** The kernel reported an event for the interface, whose visible state may be unchanged. An apply follows. */
+  onInterfaceEvent?(name: string): void;
+  /** Returns true if the event requires an apply. */
+  onRouteEvent?(event: RouteChange | AddressRemoval): boolean;
+  /** Makes the next apply read the kernel's state instead of trusting a cached copy. */
+  queueResync?(): void;
+  /**
+   * Writes the difference between the desired and the actual state. Called in every apply, so it must be idempotent,
+   * and cheap when nothing changed. Never called before the datastore is in sync.
+   *
+   * Report an operational error with {@link ApplyContext.fail} and keep the work pending: the remaining reconcilers
+   * still run, and the loop retries. An exception skips them and stops the dataplane.
+   */
+  apply?(context: ApplyContext): void | Promise<void>;
+  /** Returns the current drift without repairing it. May throw if the kernel cannot be read. */
+  inspect?(kernel: Kernel, nowMs: number): readonly DriftItem[];
+  /** True while a repair is postponed that `inspect` does not show. */
+  readonly hasPendingWork?: boolean;
+  /** Closes sockets and cancels timers. Must leave the kernel's state in place. */
+  stop?(): void | Promise<void>;
+}
+
+/** An operation that failed during an apply and will be retried. */
+export interface ApplyFailure {
+  /** Completes the sentence "Failed to ...", for example "list IPv6 routes". */
+  readonly operation: string;
+  /** The error's stable code, if it has one. */
+  readonly code: string | undefined;
+  readonly cause: string;
+}
+
+/** Collects the outcome of one call of {@link Reconciler.apply}. */
+export class ApplyContext {
+  readonly kernel: Kernel;
+  readonly counters: DataplaneCounters;
+  readonly log: Log;
+  /** Monotonic time. */
+  readonly nowMs: number;
+  readonly failures: ApplyFailure[] = [];
+  /** Objects that another process had changed, and that process if it is known. */
+  readonly repair: { items: DriftItem[]; by: string } = { items: [], by: "" };
+  /** Sent to the agent after the last reconciler has run. */
+  readonly messages: FromDataplane[] = [];
+  /** This reconciler's share of the node's protection status. Report a problem in every apply while it lasts. */
+  readonly protection: { workloads: number; problems: readonly ProtectionProblem[] } = { workloads: 0, problems: [] };
+  requeueAtMs: number | undefined;
+
+  constructor({ counters, kernel, log }: Pick<Host, "counters" | "kernel" | "log">, nowMs: number) {
+    this.kernel = kernel;
+    this.counters = counters;
+    this.log = log;
+    this.nowMs = nowMs;
+  }
+
+  get hasFailed(): boolean {
+    return this.failures.length > 0;
+  }
+
+  fail(operation: string, error: unknown): void {
+    this.failures.push({
+      operation,
+      code: error instanceof CodedError ? error.code : undefined,
+      cause: messageOf(error),
+    });
+  }
+
+  /** Records and counts drift that this apply repairs. */
+  repaired(items: readonly DriftItem[]): void {
+    for (const item of items) {
+      this.repair.items.push(item);
+      if (item.kind !== "table") this.counters.drift[item.kind]++;
+    }
+  }
+
+  /** Requests another apply by this monotonic time. Any apply cancels the request, so repeat it while it is needed. */
+  requeueAt(atMs: number | undefined): void {
+    if (atMs !== undefined) this.requeueAtMs = Math.min(atMs, this.requeueAtMs ?? atMs);
+  }
+}

@@ -1,0 +1,91 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import { isDeepStrictEqual } from "node:util";
+import { formatRule } from "@bulrush/nftables";
+import type { DataplaneRule, ToDataplane } from "@bulrush/proto";
+import type { Log } from "../../../api/handle.ts";
+import { parseDataplaneConfig } from "../../../config/parse-config.ts";
+import { WorkloadEndpoints } from "../../../core/workload-endpoints.ts";
+import { Interfaces } from "../../../kernel/interfaces.ts";
+import { policy, policyId, rule, tier, workload } from "../../../testing/messages.ts";
+import { WORLD } from "../../../testing/small-world.ts";
+import { RenderGuard } from "./render-guard.ts";
+import { RulesetManagers } from "./ruleset-managers.ts";
+
+const BAD = policyId("np/default/bad");
+const FALLBACK = 'counter drop comment "Failed to render rules"';
+const VICTIM = workload("b", { profile_ids: ["kns.default"], tiers: [tier("default", [BAD])] });
+
+describe("RenderGuard", () => {
+  const setUp = () => {
+    const reported: unknown[] = [];
+    const endpoints = new WorkloadEndpoints();
+    const { config } = parseDataplaneConfig(new Map());
+    const log: Log = (_level, _message, fields) => reported.push(fields?.["object"]);
+    const managers = new RulesetManagers({ config, endpoints, interfaces: new Interfaces(), log });
+    /** Returns the rules of every chain of both families after these messages. */
+    const render = (...messages: readonly ToDataplane[]): Map<string, string[]> => {
+      for (const message of messages) {
+        endpoints.onUpdate(message);
+        managers.onUpdate(message);
+      }
+      managers.completeDeferredWork();
+      const chains = new Map<string, string[]>();
+      for (const table of managers.tables.values())
+        for (const { name, rules } of table.state().chains.values())
+          chains.set(
+            `${table.family} ${name}`,
+            rules.map((each) => formatRule(each, table.family)),
+          );
+      return chains;
+    };
+    return { reported, render };
+  };
+
+  const valid = policy(BAD, [rule("allow")]);
+  const invalid = (fields: Partial<DataplaneRule>) => policy(BAD, [rule("deny", fields), rule("allow")]);
+  const limited = (control: string, value: number) =>
+    workload("b", { ...VICTIM.endpoint, qos_controls: { [control]: value } });
+  const inPolicy = { good: valid, object: "policy np/default/bad", chain: /cali-pi-.*bad/ };
+  const inEndpoint = { object: "workload endpoint default/b eth0", chain: /calib$/ };
+  const CASES = [
+    { fault: "an invalid CIDR", ...inPolicy, bad: invalid({ src_net: ["10.0.0.0/33"] }) },
+    { fault: "an unknown IP set", ...inPolicy, bad: invalid({ src_ip_set_ids: ["s:unknown"] }) },
+    { fault: "an unknown protocol", ...inPolicy, bad: invalid({ protocol: { name: "nonsense" } }) },
+    { fault: "a port out of range", ...inPolicy, bad: invalid({ dst_ports: [{ first: 70_000, last: 70_000 }] }) },
+    {
+      fault: "a fractional packet rate",
+      ...inEndpoint,
+      good: limited("egressPacketRate", 1),
+      bad: limited("egressPacketRate", 0.5),
+    },
+    {
+      fault: "a connection limit out of range",
+      ...inEndpoint,
+      good: limited("ingressMaxConnections", 1),
+      bad: limited("ingressMaxConnections", 2 ** 32),
+    },
+  ];
+  for (const { bad, chain, fault, good, object } of CASES)
+    it(`drops only the traffic of an object with ${fault}, names it once, and recovers`, () => {
+      const { render, reported } = setUp();
+      const before = render(...WORLD, valid, VICTIM, good);
+      const changed = [...render(bad)].filter(([name, rules]) => !isDeepStrictEqual(rules, before.get(name)));
+      assert.deepEqual(
+        changed.map(([, rules]) => rules),
+        [[FALLBACK], [FALLBACK]],
+      );
+      for (const [name] of changed) assert.match(name, chain);
+      assert.deepEqual(render(good), before);
+      assert.deepEqual(reported, [object]);
+    });
+
+  it("keeps a host endpoint's failsafe ports open", () => {
+    const target = { object: "host endpoint h", layer: "filter", name: "c", failsafeChain: "failsafe" } as const;
+    const { rules } = new RenderGuard().render(target, () => assert.fail("bug"));
+    assert.deepEqual(
+      rules.map((each) => formatRule(each, "ip")),
+      ["jump filter-failsafe", FALLBACK],
+    );
+  });
+});

@@ -1,0 +1,81 @@
+import type { NftOperation } from "@bulrush/nftables";
+import type { ToDataplane } from "@bulrush/proto";
+import type { DriftItem } from "../../api/drift-report.ts";
+import type { ApplyContext, Host, Reconciler } from "../../core/reconciler.ts";
+import { DriftWatch } from "../../kernel/nftables/drift-watch.ts";
+import { RulesetProgrammer } from "../../kernel/nftables/ruleset-programmer.ts";
+import { RulesetManagers } from "./managers/ruleset-managers.ts";
+import { layered } from "./render/layer.ts";
+
+/** Renders the nftables ruleset, writes it to the kernel and repairs changes made by other processes. */
+export class PolicyReconciler implements Reconciler {
+  readonly managers: RulesetManagers;
+  readonly programmer: RulesetProgrammer;
+  readonly #watch: DriftWatch;
+
+  /** `onGap` is called before a write that restores missing rules. Its operations become part of that write. */
+  constructor(host: Host, onGap: () => readonly NftOperation[]) {
+    this.managers = new RulesetManagers(host);
+    const tables = this.managers.allTables;
+    this.#watch = new DriftWatch({
+      ...host,
+      tables: new Set(tables.map(({ family, name }) => `${family} ${name}`)),
+      onDue: () => {
+        this.queueResync();
+        host.requestApply();
+      },
+    });
+    this.programmer = new RulesetProgrammer({
+      ...host,
+      nft: host.kernel.nft,
+      tables,
+      watch: this.#watch,
+      isFilter: ({ family }) => enforcesPolicy(family),
+      leavesHoles: (items) => items.some(isEnforcementGap),
+      onHoles: onGap,
+    });
+  }
+
+  start(): void {
+    this.#watch.start();
+  }
+
+  onUpdate(message: ToDataplane): void {
+    this.managers.onUpdate(message);
+  }
+
+  queueResync(): void {
+    this.programmer.queueRefresh();
+  }
+
+  /** @throws DataplaneError DATAPLANE_PROGRAM if the kernel keeps rejecting the ruleset. */
+  async apply({ counters, repair }: ApplyContext): Promise<void> {
+    do {
+      this.managers.completeDeferredWork();
+      await this.programmer.apply();
+    } while (this.managers.hasLeftovers);
+    // Bypasses `repaired`, because the programmer counts every object of a lost table and reports only the table.
+    Object.assign(repair, this.#watch.takeRepair());
+    const [ip, ip6] = [...this.managers.tables.values()].map((table) => table.counts());
+    for (const kind of ["chains", "rules", "sets"] as const)
+      counters[kind] = { ip: ip?.[kind] ?? 0, ip6: ip6?.[kind] ?? 0 };
+  }
+
+  inspect(): readonly DriftItem[] {
+    return this.programmer.inspect();
+  }
+
+  stop(): Promise<void> {
+    return this.#watch.stop();
+  }
+}
+
+function enforcesPolicy(family: string): boolean {
+  return family === "ip" || family === "ip6";
+}
+
+/** An unknown object is unreachable unless one of our chains was changed too, and NAT chains deny nothing. */
+function isEnforcementGap({ name, what }: DriftItem): boolean {
+  const [family = "", object = ""] = name.split(" ");
+  return what !== "unknown" && enforcesPolicy(family) && !object.startsWith(layered("nat", ""));
+}

@@ -1,0 +1,25 @@
+import { CodedError } from "@bulrush/base";
+import { type NftConnection, NftError, type TableFamily, type TableRef, Transaction } from "@bulrush/nftables";
+
+/**
+ * Tests whether the kernel accepts the operations that `build` adds to an empty table. The transaction ends with an
+ * operation that always fails, so nothing is written. Returns `undefined` if it failed for an unrelated reason.
+ */
+export function probe(
+  nft: NftConnection,
+  family: TableFamily,
+  build: (transaction: Transaction, table: TableRef) => void,
+): boolean | undefined {
+  const table = { family, name: "calico-probe" };
+  const transaction = new Transaction().addTable(table);
+  build(transaction, table);
+  const sentinel = transaction.operations.length;
+  try {
+    nft.run(transaction.deleteChain(table, "none"));
+  } catch (error) {
+    if (!(error instanceof CodedError)) throw error;
+    const rejected = error instanceof NftError ? error.failures.filter(({ index }) => index >= 0) : [];
+    if (rejected.length > 0) return rejected.every(({ index }) => index === sentinel);
+  }
+  return undefined;
+}

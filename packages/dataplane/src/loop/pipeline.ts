@@ -1,0 +1,193 @@
+import { messageOf } from "@bulrush/base";
+import type { ToDataplane } from "@bulrush/proto";
+import { type DriftRepair, type DriftReport, MAX_DRIFT_ITEMS } from "../api/drift-report.ts";
+import { DataplaneError } from "../api/errors.ts";
+import type { DataplaneEvents } from "../api/handle.ts";
+import type { Protection } from "../api/protection.ts";
+import type { FromDataplane } from "../api/status.ts";
+import { ApplyContext, type ApplyFailure, type Host } from "../core/reconciler.ts";
+import { repeat } from "../core/repeat.ts";
+import { WorkloadEndpoints } from "../core/workload-endpoints.ts";
+import { withSupportedOffload } from "../features/flow-offload/flow-offload-support.ts";
+import { KernelSupport } from "../features/policy/kernel-support.ts";
+import { type AddressRemoval, InterfaceMonitor, type RouteChange } from "../kernel/interface-monitor.ts";
+import { Interfaces } from "../kernel/interfaces.ts";
+import { withSupportedIpv6 } from "../kernel/ipv6-support.ts";
+import { createReconcilers, type RefreshGroup, type Step } from "./reconcilers.ts";
+
+/** Repairs kept for drift reports. */
+const MAX_REPAIRS = 100;
+/** Lengthens refresh intervals by up to this fraction, so that hosts do not all refresh at once. */
+const REFRESH_JITTER = 0.1;
+
+interface PipelineOptions extends Omit<Host, "interfaces" | "endpoints"> {
+  readonly random: () => number;
+  readonly events: DataplaneEvents;
+  readonly isInputStale: () => boolean;
+  readonly onFatal: (error: Error) => void;
+}
+
+/** The combined outcome of all reconcilers in one apply. */
+export interface ApplyResult {
+  readonly failures: readonly (ApplyFailure & { readonly reconciler: string })[];
+  readonly messages: readonly FromDataplane[];
+  readonly protection: Protection;
+  /** Monotonic time by which the next apply must run; `Infinity` if none is needed. */
+  readonly requeueAtMs: number;
+}
+
+/** Delivers messages, kernel events, refreshes and applies to the reconcilers, in order. The loop decides when. */
+export class Pipeline {
+  readonly #options: PipelineOptions;
+  readonly #host: Host;
+  readonly #support: KernelSupport;
+  readonly #monitor: InterfaceMonitor;
+  readonly #steps: readonly Step[];
+  readonly #repairs: DriftRepair[] = [];
+
+  constructor(options: PipelineOptions) {
+    const { clock, events, isInputStale, kernel, log, onFatal } = options;
+    const config = withSupportedOffload(withSupportedIpv6(options.config, kernel, log), kernel, log);
+    const interfaces = new Interfaces();
+    this.#options = options;
+    this.#host = { ...options, config, interfaces, endpoints: new WorkloadEndpoints() };
+    this.#support = new KernelSupport(kernel.nft, log);
+    this.#steps = createReconcilers(this.#host, { isInputStale, listLinks: () => this.#monitor.links() }, events);
+    this.#monitor = new InterfaceMonitor({
+      kernel,
+      clock,
+      interfaces,
+      isExcluded: (name) =>
+        config.interfaceExclude.some((entry) => (typeof entry === "string" ? entry === name : entry.test(name))),
+      onTouched: (name) => this.#onInterfaceEvent(name),
+      onMissed: () => this.resync("routes"),
+      onAddressGone: (address) => this.#onRouteEvent({ kind: "address-gone", address }),
+      onRoute: (event) => this.#onRouteEvent(event),
+      onFatal: (error) => onFatal(monitorError(error)),
+    });
+    interfaces.onChange.add((name) => this.#onInterfaceEvent(name));
+  }
+
+  /**
+   * Lists the interfaces, then starts the reconcilers and the refresh timers.
+   *
+   * @throws DataplaneError DATAPLANE_MONITOR if the interfaces cannot be listed or watched.
+   */
+  start(): void {
+    try {
+      this.#monitor.start();
+    } catch (error) {
+      throw monitorError(error);
+    }
+    for (const { reconciler } of this.#steps) reconciler.start?.();
+    const { interfaceRefreshMs, ipsetsRefreshMs, nftablesRefreshMs, routeRefreshMs } = this.#host.config;
+    // One dump reads both chains and sets, so the shorter enabled interval serves both.
+    this.#refreshEvery(
+      "nftables",
+      Math.min(nftablesRefreshMs || ipsetsRefreshMs, ipsetsRefreshMs || nftablesRefreshMs),
+    );
+    this.#refreshEvery("routes", routeRefreshMs);
+    this.#refreshEvery("interfaces", interfaceRefreshMs);
+  }
+
+  onUpdate(received: ToDataplane): void {
+    const message = this.#support.supported(received);
+    for (const { reconciler } of this.#steps) reconciler.onUpdate?.(message);
+  }
+
+  /** Requests an apply in which the reconcilers of `group` (default: all) read the kernel's state again. */
+  resync(group?: RefreshGroup): void {
+    for (const { reconciler, refresh = "routes" } of this.#steps)
+      if (group === undefined || group === refresh) reconciler.queueResync?.();
+    this.#host.requestApply();
+  }
+
+  /** Runs every reconciler once. Rejects if one throws or the dataplane stops. */
+  async apply(): Promise<ApplyResult> {
+    const { clock, signal } = this.#host;
+    const contexts: ApplyContext[] = [];
+    const failures: ApplyResult["failures"][number][] = [];
+    // Reconcilers share one timestamp, so that periodic checks with the same period fall into the same apply.
+    let nowMs = clock.monotonicMs();
+    for (const { name, reconciler } of this.#steps) {
+      const context = new ApplyContext(this.#host, nowMs);
+      const pending = reconciler.apply?.(context);
+      if (pending instanceof Promise) {
+        await pending;
+        signal.throwIfAborted();
+        nowMs = clock.monotonicMs();
+      }
+      contexts.push(context);
+      for (const failure of context.failures) failures.push({ reconciler: name, ...failure });
+    }
+    this.#recordRepair(contexts);
+    return {
+      failures,
+      messages: contexts.flatMap(({ messages }) => messages),
+      protection: {
+        workloads: contexts.reduce((sum, { protection }) => sum + protection.workloads, 0),
+        problems: contexts.flatMap(({ protection }) => protection.problems),
+      },
+      requeueAtMs: Math.min(...contexts.map(({ requeueAtMs }) => requeueAtMs ?? Infinity)),
+    };
+  }
+
+  /** Compares the kernel with the desired state. `isDirty`: an apply is already due. */
+  inspect(isDirty: boolean): DriftReport {
+    const problems: string[] = [];
+    const items = this.#steps.flatMap(({ name, reconciler }) => {
+      try {
+        return reconciler.inspect?.(this.#host.kernel, this.#host.clock.monotonicMs()) ?? [];
+      } catch (error) {
+        problems.push(`${name}: ${messageOf(error)}`);
+        return [];
+      }
+    });
+    const differences = items.slice(0, MAX_DRIFT_ITEMS);
+    const pending = isDirty || this.#steps.some(({ reconciler }) => reconciler.hasPendingWork === true);
+    const more = items.length - differences.length;
+    return { ready: true, pending, differences, more, problems, repairs: [...this.#repairs] };
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all([this.#monitor.stop(), ...this.#steps.map(async ({ reconciler }) => reconciler.stop?.())]);
+  }
+
+  #onInterfaceEvent(name: string): void {
+    for (const { reconciler } of this.#steps) reconciler.onInterfaceEvent?.(name);
+    this.#host.requestApply();
+  }
+
+  #onRouteEvent(event: RouteChange | AddressRemoval): void {
+    for (const { reconciler } of this.#steps) if (reconciler.onRouteEvent?.(event) === true) this.#host.requestApply();
+  }
+
+  /** An interval of 0 disables the refresh. */
+  #refreshEvery(group: RefreshGroup, intervalMs: number): void {
+    if (intervalMs <= 0) return;
+    const { clock, onFatal, random, signal } = this.#options;
+    const delayMs = (): number => intervalMs * (1 + REFRESH_JITTER * random());
+    repeat(clock, signal, delayMs, () => {
+      this.resync(group);
+      try {
+        if (group === "interfaces") this.#monitor.resync();
+      } catch (error) {
+        onFatal(monitorError(error));
+      }
+    });
+  }
+
+  #recordRepair(contexts: readonly ApplyContext[]): void {
+    const all = contexts.flatMap(({ repair }) => repair.items);
+    if (all.length === 0) return;
+    const items = all.slice(0, MAX_DRIFT_ITEMS);
+    const by = contexts.find(({ repair }) => repair.by !== "")?.repair.by ?? "";
+    this.#repairs.push({ atMs: this.#host.clock.nowMs(), by, items, more: all.length - items.length });
+    if (this.#repairs.length > MAX_REPAIRS) this.#repairs.shift();
+  }
+}
+
+function monitorError(cause: unknown): DataplaneError {
+  const message = `Failed to watch network interfaces: ${messageOf(cause)}`;
+  return new DataplaneError(message, { code: "DATAPLANE_MONITOR", op: "Watch network interfaces", cause });
+}

@@ -1,0 +1,103 @@
+import type { DataplaneEvents } from "../api/handle.ts";
+import type { Host, Reconciler } from "../core/reconciler.ts";
+import { EndpointStatuses } from "../features/endpoint-status/endpoint-statuses.ts";
+import { FlowLog } from "../features/flow-log/flow-log.ts";
+import { FlowtableDevices } from "../features/flow-offload/flowtable-devices.ts";
+import { FlowRecheck } from "../features/flow-recheck/flow-recheck.ts";
+import { IptablesCleanup } from "../features/iptables-cleanup/iptables-cleanup.ts";
+import { ClusterRoutes } from "../features/overlay/cluster-routes.ts";
+import { IpipDevice } from "../features/overlay/ipip-device.ts";
+import { MtuFile } from "../features/overlay/mtu-file.ts";
+import { TunnelCheck } from "../features/overlay/tunnel-check.ts";
+import { VxlanTunnel } from "../features/overlay/vxlan-tunnel.ts";
+import { type DiscoveryInputs, PodAttachments } from "../features/pod-discovery/pod-attachments.ts";
+import { PolicyReconciler } from "../features/policy/policy-reconciler.ts";
+import { ForwardingCheck } from "../features/protection/forwarding-check.ts";
+import { proxyModeCheck } from "../features/protection/proxy-mode.ts";
+import { BandwidthManager } from "../features/qos/bandwidth-manager.ts";
+import { LocalReachability } from "../features/reachability/local-reachability.ts";
+import { BgpPeerAddresses } from "../features/routes/bgp-peer-addresses.ts";
+import { LiveMigrations } from "../features/routes/live-migrations.ts";
+import { RoutesManager } from "../features/routes/routes-manager.ts";
+import { HostSysctls } from "../features/sysctls/host-sysctls.ts";
+import { InterfaceSysctls } from "../features/sysctls/interface-sysctls.ts";
+import { WireguardDeviceManager } from "../features/wireguard/wireguard-device.ts";
+import { enabledFamilies } from "../kernel/ipv6-support.ts";
+
+/** Selects the refresh interval after which a reconciler's `queueResync` is called. */
+export type RefreshGroup = "nftables" | "routes" | "interfaces";
+
+/** One entry in the ordered list of reconcilers. */
+export interface Step {
+  /** Identifies the reconciler in logs and drift reports. */
+  readonly name: string;
+  readonly reconciler: Reconciler;
+  /** Default: "routes". */
+  readonly refresh?: RefreshGroup;
+}
+
+/**
+ * Creates all reconcilers and returns them in the order in which they run. Each one can read the messages, the
+ * interfaces and the workload endpoints. The diagram shows all other data that flows between them.
+ *
+ *     pod-discovery ──pod network──> policy ─┬─ tables, enforcement gaps ──> flow-recheck
+ *       └──> workload endpoints              ├─ tables, host endpoints ────> flow-offload
+ *                                            ├─ bridge table support ──────> pod-release
+ *                                            └─ host endpoints ───┐
+ *     bgp-peer-addresses ──lost routes───┐                        v
+ *     vxlan ──peers──> cluster-routes ───┼──> routes ──> endpoint-status <── interface-sysctls
+ *     live-migration ──route priority──┬─┘
+ *                                      └──> reachability
+ *     vxlan, ipip, wireguard ──device faults──> tunnel-check
+ */
+export function createReconcilers(host: Host, discovery: DiscoveryInputs, events: DataplaneEvents): Step[] {
+  const { config, endpoints, interfaces } = host;
+  const families = enabledFamilies(config);
+
+  const policy: PolicyReconciler = new PolicyReconciler(host, () => recheck.noteEnforcementGap());
+  const recheck = new FlowRecheck(host, policy.managers);
+  const pods = new PodAttachments(host, discovery, policy);
+  const migrations = new LiveMigrations(config, endpoints, interfaces);
+  const routes = new RoutesManager(host, migrations);
+  const peerAddresses = new BgpPeerAddresses(host, (name) => routes.onInterfaceEvent(name));
+  const vxlan = new Map(families.map((family) => [family, new VxlanTunnel(family, config, interfaces)]));
+  const ipip = new IpipDevice(config, interfaces);
+  const wireguard = families.map((family) => new WireguardDeviceManager(family, config, interfaces));
+  const sysctls = new InterfaceSysctls(config, endpoints, interfaces);
+  const { hostEndpoints } = policy.managers;
+
+  return [
+    // Before the rules change. A reused address must lose its route and its conntrack entries first, because the next
+    // workload's chains accept established flows. Removing a peering address can remove routes, so it precedes both.
+    { name: "pod-discovery", reconciler: pods },
+    { name: "cluster-routes", reconciler: new ClusterRoutes(config, interfaces, routes.tables, vxlan) },
+    { name: "bgp-peer-addresses", reconciler: peerAddresses },
+    { name: "route-release", reconciler: { apply: (context) => routes.release(context) } },
+
+    // Throws unless the rules are in the kernel, so everything below can rely on them.
+    { name: "policy", reconciler: policy, refresh: "nftables" },
+    { name: "pod-release", reconciler: { apply: (context) => pods.release(context) } },
+
+    // Forwarding, routes and devices let traffic in. The recheck needs the routes to find each flow's interfaces.
+    { name: "host-sysctls", reconciler: new HostSysctls(config), refresh: "interfaces" },
+    ...[...vxlan.values()].map((reconciler) => ({ name: "vxlan", reconciler })),
+    { name: "routes", reconciler: routes },
+    { name: "flow-recheck", reconciler: recheck },
+    { name: "live-migration", reconciler: migrations },
+    { name: "ipip", reconciler: ipip },
+    { name: "bandwidth", reconciler: new BandwidthManager(endpoints, interfaces, config.interfacePrefixes) },
+    ...wireguard.map((reconciler) => ({ name: "wireguard", reconciler })),
+    { name: "flow-offload", reconciler: new FlowtableDevices(host, policy) },
+    { name: "reachability", reconciler: new LocalReachability(host, migrations) },
+    { name: "mtu-file", reconciler: new MtuFile(config, interfaces) },
+    { name: "interface-sysctls", reconciler: sysctls, refresh: "interfaces" },
+    { name: "iptables-cleanup", reconciler: new IptablesCleanup() },
+
+    // These report on the result.
+    { name: "proxy-mode-check", reconciler: proxyModeCheck(interfaces) },
+    { name: "forwarding-check", reconciler: new ForwardingCheck(host) },
+    { name: "tunnel-check", reconciler: new TunnelCheck(config, endpoints, [...vxlan.values(), ipip, ...wireguard]) },
+    { name: "endpoint-status", reconciler: new EndpointStatuses({ ...host, hostEndpoints, routes, sysctls }) },
+    { name: "flow-log", reconciler: new FlowLog(host, (batch) => events.onFlows?.(batch)) },
+  ];
+}

@@ -1,0 +1,24 @@
+import { Backoff } from "@bulrush/base";
+import type { ApplyFailure } from "../core/reconciler.ts";
+
+/** A failure counts as new if it has not occurred for this long. */
+const FORGET_MS = 60_000;
+
+/** Exponential backoff that restarts on a new failure, so that a persistent failure does not delay another's retry. */
+export class RetryPolicy {
+  readonly #backoff: Backoff;
+  readonly #lastSeenMs = new Map<string, number>();
+
+  constructor(random: () => number) {
+    this.#backoff = new Backoff({ initialMs: 100, maxMs: 10_000 }, random);
+  }
+
+  /** Takes the failures of one apply. Returns the monotonic time of the retry, or `Infinity` if there are none. */
+  retryAtMs(failures: readonly ApplyFailure[], nowMs: number): number {
+    for (const [key, seenMs] of this.#lastSeenMs) if (nowMs - seenMs > FORGET_MS) this.#lastSeenMs.delete(key);
+    const known = this.#lastSeenMs.size;
+    for (const { operation, cause } of failures) this.#lastSeenMs.set(`${operation} ${cause}`, nowMs);
+    if (failures.length === 0 || this.#lastSeenMs.size > known) this.#backoff.reset();
+    return failures.length === 0 ? Infinity : nowMs + this.#backoff.nextMs();
+  }
+}
