@@ -19,7 +19,7 @@ objects:
       action: Deny
       from:
       - namespaces:
-          matchLabels: {ns: y}
+          matchLabels: {ns: "y"}
 denied: [y/* -> x/*]
 ---
 name: Admin Deny, subject pods, peer every namespace
@@ -60,7 +60,7 @@ objects:
       from:
       - pods:
           namespaceSelector:
-            matchLabels: {ns: y}
+            matchLabels: {ns: "y"}
           podSelector:
             matchLabels: {pod: a}
 - apiVersion: policy.networking.k8s.io/v1alpha2
@@ -127,7 +127,7 @@ objects:
       action: Pass
       from:
       - namespaces:
-          matchLabels: {ns: y}
+          matchLabels: {ns: "y"}
 - apiVersion: policy.networking.k8s.io/v1alpha2
   kind: ClusterNetworkPolicy
   metadata: {name: shut}
@@ -160,7 +160,7 @@ objects:
       action: Accept
       from:
       - namespaces:
-          matchLabels: {ns: y}
+          matchLabels: {ns: "y"}
 - apiVersion: networking.k8s.io/v1
   kind: NetworkPolicy
   metadata: {name: isolate, namespace: x}
@@ -187,14 +187,14 @@ objects:
       from:
       - pods:
           namespaceSelector:
-            matchLabels: {ns: y}
+            matchLabels: {ns: "y"}
           podSelector:
             matchLabels: {pod: a}
     - name: ingress-2
       action: Deny
       from:
       - namespaces:
-          matchLabels: {ns: y}
+          matchLabels: {ns: "y"}
 - apiVersion: networking.k8s.io/v1
   kind: NetworkPolicy
   metadata: {name: from-y, namespace: x}
@@ -204,7 +204,7 @@ objects:
     ingress:
     - from:
       - namespaceSelector:
-          matchLabels: {ns: y}
+          matchLabels: {ns: "y"}
 denied: ['x/*,y/b,y/c,z/* -> x/*']
 ---
 name: Baseline Deny holds where no NetworkPolicy selects the pod
@@ -251,7 +251,7 @@ objects:
     ingress:
     - from:
       - namespaceSelector:
-          matchLabels: {ns: y}
+          matchLabels: {ns: "y"}
 denied: ['x/*,z/* -> x/a', '*/* -> x/b,x/c']
 ---
 name: Baseline Accept does not open what a NetworkPolicy isolates
@@ -296,7 +296,7 @@ objects:
       action: Accept
       from:
       - namespaces:
-          matchLabels: {ns: y}
+          matchLabels: {ns: "y"}
 - apiVersion: policy.networking.k8s.io/v1alpha2
   kind: ClusterNetworkPolicy
   metadata: {name: a-shut}
@@ -329,7 +329,7 @@ objects:
       action: Pass
       from:
       - namespaces:
-          matchLabels: {ns: y}
+          matchLabels: {ns: "y"}
 - apiVersion: policy.networking.k8s.io/v1alpha2
   kind: ClusterNetworkPolicy
   metadata: {name: shut}
@@ -362,7 +362,7 @@ objects:
       action: Deny
       to:
       - namespaces:
-          matchLabels: {ns: y}
+          matchLabels: {ns: "y"}
 denied: [x/* -> y/*]
 ---
 name: egress Deny to pods
@@ -382,7 +382,7 @@ objects:
       to:
       - pods:
           namespaceSelector:
-            matchLabels: {ns: y}
+            matchLabels: {ns: "y"}
           podSelector:
             matchLabels: {pod: a}
 denied: [x/* -> y/a]
@@ -669,7 +669,7 @@ objects:
       action: Deny
       to:
       - namespaces:
-          matchLabels: {ns: y}
+          matchLabels: {ns: "y"}
       protocols:
       - {destinationNamedPort: serve-81-tcp}
 denied: [x/* -> y/* TCP/81]
@@ -776,7 +776,7 @@ objects:
         matchExpressions:
         - key: ns
           operator: In
-          values: [x, y]
+          values: [x, "y"]
     ingress:
     - name: ingress-1
       action: Deny
@@ -845,7 +845,7 @@ objects:
       from:
       - pods:
           namespaceSelector:
-            matchLabels: {ns: y}
+            matchLabels: {ns: "y"}
           podSelector:
             matchExpressions:
             - {key: pod, operator: Exists}
@@ -867,7 +867,7 @@ objects:
       action: Accept
       from:
       - namespaces:
-          matchLabels: {ns: y}
+          matchLabels: {ns: "y"}
       protocols:
       - tcp:
           destinationPort: {number: 80}
@@ -875,7 +875,7 @@ objects:
       action: Deny
       from:
       - namespaces:
-          matchLabels: {ns: y}
+          matchLabels: {ns: "y"}
 denied: ['y/* -> x/* TCP/81,UDP/80,UDP/81,SCTP/80,SCTP/81']
 ---
 name: one of several peers suffices
@@ -894,7 +894,7 @@ objects:
       action: Deny
       from:
       - namespaces:
-          matchLabels: {ns: y}
+          matchLabels: {ns: "y"}
       - pods:
           namespaceSelector:
             matchLabels: {ns: z}
@@ -918,7 +918,7 @@ objects:
       action: Deny
       from:
       - namespaces:
-          matchLabels: {ns: y}
+          matchLabels: {ns: "y"}
     egress:
     - name: egress-1
       action: Deny
@@ -946,7 +946,7 @@ objects:
       action: Accept
       from:
       - namespaces:
-          matchLabels: {ns: y}
+          matchLabels: {ns: "y"}
 - apiVersion: policy.networking.k8s.io/v1alpha2
   kind: ClusterNetworkPolicy
   metadata: {name: out}
@@ -955,7 +955,7 @@ objects:
     priority: 20
     subject:
       namespaces:
-        matchLabels: {ns: y}
+        matchLabels: {ns: "y"}
     egress:
     - name: egress-1
       action: Deny
@@ -981,7 +981,7 @@ objects:
       from:
       - pods:
           namespaceSelector:
-            matchLabels: {ns: y}
+            matchLabels: {ns: "y"}
           podSelector:
             matchLabels: {pod: a}
 - apiVersion: policy.networking.k8s.io/v1alpha2
@@ -998,7 +998,7 @@ objects:
       action: Deny
       from:
       - namespaces:
-          matchLabels: {ns: y}
+          matchLabels: {ns: "y"}
 denied: ['y/b,y/c -> x/*']
 ---
 name: the first and the last priority
@@ -1017,7 +1017,7 @@ objects:
       action: Accept
       from:
       - namespaces:
-          matchLabels: {ns: y}
+          matchLabels: {ns: "y"}
 - apiVersion: policy.networking.k8s.io/v1alpha2
   kind: ClusterNetworkPolicy
   metadata: {name: a}
@@ -1050,7 +1050,7 @@ objects:
       action: Deny
       from:
       - namespaces:
-          matchLabels: {ns: y}
+          matchLabels: {ns: "y"}
 - apiVersion: projectcalico.org/v3
   kind: GlobalNetworkPolicy
   metadata: {name: open}
@@ -1107,7 +1107,7 @@ objects:
       action: Accept
       from:
       - namespaces:
-          matchLabels: {ns: y}
+          matchLabels: {ns: "y"}
       - namespaces:
           matchLabels: {ns: z}
 denied: ['x/*,z/* -> x/*']
@@ -1128,7 +1128,7 @@ objects:
       action: Accept
       to:
       - namespaces:
-          matchLabels: {ns: y}
+          matchLabels: {ns: "y"}
 - apiVersion: policy.networking.k8s.io/v1alpha2
   kind: ClusterNetworkPolicy
   metadata: {name: shut}
@@ -1161,7 +1161,7 @@ objects:
       action: Pass
       from:
       - namespaces:
-          matchLabels: {ns: y}
+          matchLabels: {ns: "y"}
 - apiVersion: policy.networking.k8s.io/v1alpha2
   kind: ClusterNetworkPolicy
   metadata: {name: open}

@@ -10,13 +10,13 @@ apiVersion: discovery.k8s.io/v1
 kind: EndpointSlice
 metadata: {name: s-1, namespace: shop, labels: {kubernetes.io/service-name: s}}
 addressType: IPv4
-endpoints: [{addresses: [10.65.0.1], conditions: {ready: true}, nodeName: n}]
+endpoints: [{addresses: [10.65.0.1], conditions: {ready: true}, nodeName: "n"}]
 ports: [{name: a, port: 8080, protocol: TCP}]
 ---
 apiVersion: projectcalico.org/v3
 kind: BGPPeer
 metadata: {name: p}
-spec: {peerIP: 10.1.2.3, asNumber: 64512, node: n, nodeSelector: all(), localWorkloadSelector: "has(a)", peerSelector: "has(b)"}
+spec: {peerIP: 10.1.2.3, asNumber: 64512, node: "n", nodeSelector: all(), localWorkloadSelector: "has(a)", peerSelector: "has(b)"}
 ---
 apiVersion: projectcalico.org/v3
 kind: BGPConfiguration
@@ -63,7 +63,7 @@ spec: {labelsToApply: {a: b}, ingress: [{action: Allow, protocol: TCP, source: {
 apiVersion: projectcalico.org/v3
 kind: IPAMBlock
 metadata: {name: 10-65-0-0-26}
-spec: {cidr: 10.65.0.0/26, affinity: "host:n", allocations: [0,null], attributes: [{handle_id: x, secondary: {node: n}}], unallocated: [1,2], strictAffinity: false}
+spec: {cidr: 10.65.0.0/26, affinity: "host:n", allocations: [0,null], attributes: [{handle_id: x, secondary: {node: "n"}}], unallocated: [1,2], strictAffinity: false}
 ---
 apiVersion: projectcalico.org/v3
 kind: WorkloadEndpoint

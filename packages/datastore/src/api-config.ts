@@ -1,7 +1,8 @@
 import { closeSync, constants, fstatSync, openSync, readFileSync } from "node:fs";
+import { createRequire } from "node:module";
 import { messageOf, nearestName } from "@bulrush/base";
+import type * as Yaml from "@bulrush/kube/yaml";
 import { CALICO_V3, isObject, type JsonObject } from "@bulrush/model";
-import { LineCounter, parseDocument } from "yaml";
 import { DatastoreError } from "./api/errors.ts";
 import { checkedEtcdConfig, type EtcdDatastoreConfig, etcdConfigFromEnvironment } from "./drivers/etcd/etcd-config.ts";
 import {
@@ -52,7 +53,6 @@ const OF_THE_PROCESS = ["HOME", "KUBERNETES_SERVICE_HOST", "KUBERNETES_SERVICE_P
 
 const KIND = "CalicoAPIConfig";
 const MAX_BYTES = 1 << 20;
-const MAX_ALIASES = 100;
 
 /**
  * The datastore that a file of kind CalicoAPIConfig names: all of it stands there, no variable changes any of it. A
@@ -124,20 +124,11 @@ function readText(file: string): string {
 }
 
 function specOf(contents: string, file: string): JsonObject {
-  const lineCounter = new LineCounter();
-  // Pretty errors show the line, and what secret stands in it.
-  const document = parseDocument(contents, { lineCounter, stringKeys: true, prettyErrors: false });
-  const [fault] = document.errors;
-  if (fault !== undefined) {
-    const { line } = lineCounter.linePos(fault.pos[0]);
-    throw badConfig(file, `is no YAML or JSON: ${fault.message} (line ${line})`);
-  }
-  let root: unknown;
-  try {
-    root = document.toJS({ maxAliasCount: MAX_ALIASES });
-  } catch (error) {
-    throw badConfig(file, `cannot be read: ${messageOf(error)}`, error);
-  }
+  // Loaded on demand: an agent behind Typha imports this module but normally has no such file.
+  const { readYamlDocument } = createRequire(import.meta.url)("@bulrush/kube/yaml") as typeof Yaml;
+  const document = readYamlDocument(contents);
+  if ("problem" in document) throw badConfig(file, `is no YAML or JSON: ${document.problem} (line ${document.line})`);
+  const root = document.value;
   if (!isObject(root)) throw badConfig(file, `has no ${KIND} in it`);
   const { apiVersion, kind, metadata = {}, spec = {}, ...rest } = root;
   if (apiVersion !== CALICO_V3 || kind !== KIND) {

@@ -20,8 +20,6 @@ export { type EtcdSettings, withEtcdSettings } from "./drivers/etcd/etcd-setting
 export type { DatastoreLogger } from "./api/logger.ts";
 export { loadKubeConfig } from "./drivers/kubernetes/client/load-kubeconfig.ts";
 export type { CalicoGroupVersion, KubernetesDatastoreConfig } from "./drivers/kubernetes/kubernetes-config.ts";
-export { type LoadedManifests, loadManifests, type LoadOptions } from "./manifest/load.ts";
-export { readYamlDocument, type YamlDocument } from "./manifest/yaml-document.ts";
 export type { DatastoreContext } from "./api/context.ts";
 export { openDatastore, openDatastoreWriter, openStatusStore } from "./open.ts";
 export type { StatusStore } from "./api/status-store.ts";

@@ -3,10 +3,8 @@ import type { DatastoreWriter } from "./api/writer.ts";
 import type { DatastoreConfig } from "./config.ts";
 import type { DatastoreContext } from "./api/context.ts";
 import type { DatastoreDriver } from "./api/driver.ts";
-import { FileDriver } from "./drivers/file/file-driver.ts";
-import { FileWriter } from "./drivers/file/file-writer.ts";
-import { KubernetesDriver } from "./drivers/kubernetes/driver/kubernetes-driver.ts";
-import { KubernetesWriter } from "./drivers/kubernetes/writer/kubernetes-writer.ts";
+
+// Drivers load on demand, so a process pays only for the libraries (YAML, gRPC, client-node) that it uses.
 
 /**
  * Opens the datastore of `config`. It belongs to the caller, who closes it after the syncers on it have stopped.
@@ -15,12 +13,15 @@ import { KubernetesWriter } from "./drivers/kubernetes/writer/kubernetes-writer.
  */
 export async function openDatastore(config: DatastoreConfig, context: DatastoreContext): Promise<DatastoreDriver> {
   if (config.type === "file") {
+    const { FileDriver } = await import("./drivers/file/file-driver.ts");
     const driver = new FileDriver(config, context);
     await driver.start();
     return driver;
   }
-  if (config.type === "kubernetes") return KubernetesDriver.open(config, context);
-  // Only who uses it pays for the library.
+  if (config.type === "kubernetes") {
+    const { KubernetesDriver } = await import("./drivers/kubernetes/driver/kubernetes-driver.ts");
+    return KubernetesDriver.open(config, context);
+  }
   const { EtcdDriver } = await import("./drivers/etcd/etcd-driver.ts");
   return new EtcdDriver(config, context);
 }
@@ -35,12 +36,15 @@ export async function openDatastoreWriter(
   config: DatastoreConfig,
   context: DatastoreContext,
 ): Promise<DatastoreWriter> {
-  if (config.type === "file") return new FileWriter(config, context);
+  if (config.type === "file") {
+    const { FileWriter } = await import("./drivers/file/file-writer.ts");
+    return new FileWriter(config, context);
+  }
   if (config.type === "etcdv3") {
-    // Only who uses it pays for the library.
     const { EtcdWriter } = await import("./drivers/etcd/etcd-writer.ts");
     return new EtcdWriter(config, context);
   }
+  const { KubernetesWriter } = await import("./drivers/kubernetes/writer/kubernetes-writer.ts");
   return KubernetesWriter.open(config, context);
 }
 
@@ -55,7 +59,6 @@ export async function openStatusStore(
   context: DatastoreContext,
 ): Promise<StatusStore | undefined> {
   if (config.type !== "etcdv3") return undefined;
-  // Only who uses it pays for the library.
   const { EtcdStatusStore } = await import("./drivers/etcd/status-store.ts");
   return new EtcdStatusStore(config, context);
 }

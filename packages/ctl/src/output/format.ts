@@ -1,8 +1,8 @@
+import { formatYaml } from "@bulrush/kube/yaml";
 import type { Arguments, OptionSpec } from "../cli/command.ts";
 import type { Output } from "../cli/io.ts";
 import { usageError } from "../errors.ts";
-import { formatJson } from "./json.ts";
-import { formatYaml } from "./yaml.ts";
+import { formatJson, plainJson } from "./json.ts";
 
 export type StructuredFormat = "json" | "ndjson" | "yaml";
 
@@ -31,7 +31,7 @@ export async function printItems(
   for await (const item of items) {
     if (format === "ndjson") await out.write(`${formatJson(item)}\n`);
     else if (format === "json") await out.write(`${count === 0 ? "[\n" : ",\n"}${formatJson(item)}`);
-    else await out.write(formatYaml([item]));
+    else await out.write(formatYaml([plainJson(item)]));
     count++;
   }
   if (format === "json") await out.write(count === 0 ? "[]\n" : "\n]\n");
@@ -40,6 +40,6 @@ export async function printItems(
 
 /** Prints one value. */
 export async function printValue(out: Output, format: StructuredFormat, value: unknown): Promise<void> {
-  if (format === "yaml") await out.write(formatYaml(value));
+  if (format === "yaml") await out.write(formatYaml(plainJson(value)));
   else await out.write(`${formatJson(value, format === "json" ? 2 : undefined)}\n`);
 }

@@ -1,6 +1,6 @@
 import { nearestName } from "@bulrush/base";
 import type { FlowText } from "@bulrush/explain";
-import { readYamlDocument } from "@bulrush/datastore";
+import { readYamlDocument } from "@bulrush/kube/yaml";
 import { inputError } from "../errors.ts";
 
 type Expected = "allow" | "deny";

@@ -72,7 +72,7 @@ kind: GlobalNetworkPolicy
 metadata:
   name: default.g
   creationTimestamp: null
-  labels: {x: y}
+  labels: {x: 'y'}
   annotations: {projectcalico.org/metadata: '{"labels":{"a":"b"}}', k: v}
 spec: null
 `,
@@ -120,7 +120,7 @@ const BAD: readonly (readonly [what: string, text: string, want: RegExp])[] = [
   ],
   [
     "a label that is no string",
-    "apiVersion: v1\nkind: Namespace\nmetadata:\n  name: n\n  labels:\n    version: 1\n",
+    "apiVersion: v1\nkind: Namespace\nmetadata:\n  name: 'n'\n  labels:\n    version: 1\n",
     /^error f\.yaml:6: Namespace n: metadata\.labels\.version: Expected a string, found 1; quote it$/,
   ],
 ];
@@ -158,9 +158,13 @@ test("parseManifest() takes hostile keys as data", () => {
 
 test("parseManifest() keeps a policy or tier of which only labels are wrong, without them, and names them", () => {
   const rows: readonly [kind: string, metadata: string, problem: RegExp][] = [
-    ["NetworkPolicy", "{name: a, labels: {prod: true, x: y}}", /metadata\.labels\.prod: Expected a string, found true/],
-    ["GlobalNetworkPolicy", "{name: a, labels: [x], annotations: {n: 1}}", /metadata\.labels: Expected an object/],
-    ["Tier", "{name: a, annotations: {n: 1}}", /metadata\.annotations\.n: Expected a string, found 1/],
+    [
+      "NetworkPolicy",
+      "{name: a, labels: {prod: true, x: 'y'}}",
+      /metadata\.labels\.prod: Expected a string, found true/,
+    ],
+    ["GlobalNetworkPolicy", "{name: a, labels: [x], annotations: {'n': 1}}", /metadata\.labels: Expected an object/],
+    ["Tier", "{name: a, annotations: {'n': 1}}", /metadata\.annotations\.n: Expected a string, found 1/],
   ];
   for (const [kind, metadata, problem] of rows) {
     const text = `apiVersion: projectcalico.org/v3\nkind: ${kind}\nmetadata: ${metadata}\n`;
@@ -219,17 +223,19 @@ test("parseManifest() does not hold other people's kinds to the nesting of ours"
   assert.match(parse(foreign).problems.join("\n"), /^warning .*Unknown kind/);
 });
 
-test("parseManifest() refuses values that no JSON has", () => {
-  for (const [value, found] of [
-    ["!!binary aGVsbG8=", "Uint8Array|Buffer"],
-    ["!!timestamp 2001-01-01", "Date"],
-    ["!!set {a: null}", "Set"],
-  ] as const) {
-    const text = `%YAML 1.1\n---\napiVersion: v1\nkind: Service\nmetadata:\n  name: s\nspec:\n  odd: ${value}\n`;
-    const { resources, problems } = parse(text);
-    assert.deepEqual(resources, []);
-    assert.match(problems.join("\n"), new RegExp(`^error f\\.yaml:8: Cannot .*found a (${found})$`));
-  }
+test("parseManifest() reads YAML 1.1 booleans and octal numbers as kubectl does", () => {
+  const text = `apiVersion: projectcalico.org/v3
+kind: GlobalNetworkPolicy
+metadata: {name: p}
+spec:
+  order: 0100
+  selector: role == 'gw'
+  applyOnForward: yes
+  ingress: [{action: Allow}]
+`;
+  const { resources, problems } = parseManifest(text, "f.yaml");
+  assert.deepEqual(problems, []);
+  assert.partialDeepStrictEqual(resources[0]?.resource.spec, { order: 64, applyOnForward: true });
 });
 
 test("parseManifest() names the first problems of a file that is all wrong, and counts the rest", () => {

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { formatYaml } from "@bulrush/kube/yaml";
 import type { ResourceId } from "@bulrush/convert";
 import type { Resource } from "@bulrush/model";
 import fc from "fast-check";
-import { stringify } from "yaml";
 import { parseManifest } from "../../../manifest/parse.ts";
-import { removeFromManifest, renderManifest, replaceInManifest } from "./edit-manifest.ts";
+import { removeFromManifest, replaceInManifest } from "./edit-manifest.ts";
 
 const V3 = "projectcalico.org/v3";
 
@@ -29,10 +29,10 @@ const replaced: readonly [title: string, before: string, name: string, spec: obj
   ],
   [
     "leaves other documents alone, byte for byte",
-    `${FIRST}spec:   {order:  0x10}\n---\n# b\n${stringify(tier("b", { order: 1 }))}--- # last\n${FIRST.replace("a}", "c}")}`,
+    `${FIRST}spec:   {order:  0x10}\n---\n# b\n${formatYaml(tier("b", { order: 1 }))}--- # last\n${FIRST.replace("a}", "c}")}`,
     "b",
     { order: 2 },
-    `${FIRST}spec:   {order:  0x10}\n---\n# b\n${stringify(tier("b", { order: 2 }))}--- # last\n${FIRST.replace("a}", "c}")}`,
+    `${FIRST}spec:   {order:  0x10}\n---\n# b\n${formatYaml(tier("b", { order: 2 }))}--- # last\n${FIRST.replace("a}", "c}")}`,
   ],
   [
     "finds it in a list",
@@ -112,9 +112,9 @@ for (const [title, before, name, after] of removed) {
   });
 }
 
-test("renderManifest() quotes what older YAML readers would take for something else", () => {
+test("formatYaml() quotes what older YAML readers would take for something else", () => {
   const labels = { a: "yes", b: "1e3", c: "0o7", d: "12:30:45", e: "null", f: "~" };
-  const text = renderManifest({ ...tier("no", {}), metadata: { name: "no", labels } });
+  const text = formatYaml({ ...tier("no", {}), metadata: { name: "no", labels } });
   for (const value of ["no", ...Object.values(labels)]) assert.ok(text.includes(`"${value}"`), `${value} in ${text}`);
 });
 
@@ -137,7 +137,7 @@ test("replaceInManifest() changes one resource and no other, whatever they hold"
         const tiers = names.map((name, i) => tier(name, specs[i] ?? {}));
         const before = isJson
           ? JSON.stringify({ apiVersion: "v1", kind: "List", items: tiers })
-          : tiers.map((one, i) => `# ${i}\n${stringify(one)}`).join("---\n");
+          : tiers.map((one, i) => `# ${i}\n${formatYaml(one)}`).join("---\n");
         const wanted = tiers.with(at, tier(names[at] ?? "", next));
         const after = replaceInManifest(before, tierId(names[at] ?? ""), wanted[at] as Resource, "f");
         const read = (text: string): unknown[] => parseManifest(text, "f").resources.map(({ resource }) => resource);

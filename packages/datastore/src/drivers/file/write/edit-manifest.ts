@@ -1,21 +1,14 @@
+import { documentValue, YAML_OPTIONS } from "@bulrush/kube/yaml";
 import type { ResourceId } from "@bulrush/convert";
 import type { Resource } from "@bulrush/model";
-import { Document, parseDocument, visit } from "yaml";
+import { type Document, parseDocument, visit } from "yaml";
 import { DatastoreError } from "../../../api/errors.ts";
 import { setAt } from "./edit-node.ts";
 import { type ItemPath, locate } from "./locate.ts";
 
-const READ = { merge: true, stringKeys: true, logLevel: "error" } as const;
-/** What another reader's YAML (1.1) would take for something else is quoted. */
-const WRITE = { compat: "yaml-1.1" } as const;
 const MARKER = /^---(?=[ \t\r\n]|$)/m;
 /** An end marker or a directive: the text cannot be cut at the markers alone. */
 const END_OR_DIRECTIVE = /^(?:\.\.\.(?:[ \t\r\n]|$)|%)/m;
-
-/** The text of a new file with one resource. */
-export function renderManifest(resource: Resource): string {
-  return new Document(resource, WRITE).toString({ lineWidth: 0 });
-}
 
 /**
  * The text of a manifest with one resource replaced. Every other document stays as it is, byte for byte; in the
@@ -63,22 +56,32 @@ function editYaml(
   const chunks = chunksOf(text, file);
   for (const [i, chunk] of chunks.entries()) {
     const document = parse(chunk);
-    if (document.errors.length > 0) continue;
-    const path = locate(document.toJS({ maxAliasCount: 100 }), id);
+    const value = valueIfValid(document);
+    const path = locate(value, id);
     if (path === undefined) continue;
-    expandAliases(document);
+    expandAliases(document, value);
     chunks[i] = edit(document, path) ? renderLike(document, chunk) : "";
     return chunks.join("");
   }
   return found(undefined, id, file) as never;
 }
 
-/** An alias must not lose what it stands for, nor change along with it: such a document is written out. */
-function expandAliases(document: Document): void {
-  let hasAlias = false;
-  visit(document, { Alias: () => void (hasAlias = true) });
-  if (hasAlias)
-    document.contents = document.createNode(document.toJS({ maxAliasCount: 100 }), { aliasDuplicateObjects: false });
+function valueIfValid(document: Document): unknown {
+  try {
+    return documentValue(document);
+  } catch {
+    return undefined;
+  }
+}
+
+/** Writes out aliases, merge keys and tags, so that an edit cannot change the meaning of another part of the document. */
+function expandAliases(document: Document, value: unknown): void {
+  let isIndirect = false;
+  visit(document, {
+    Alias: () => void (isIndirect = true),
+    Scalar: (_, node) => void (isIndirect ||= node.value === "<<" || node.tag !== undefined),
+  });
+  if (isIndirect) document.contents = document.createNode(value, { aliasDuplicateObjects: false });
 }
 
 /** The text cut before each document marker: a `---` at the beginning of a line is never anything else. */
@@ -98,7 +101,7 @@ function chunksOf(text: string, file: string): string[] {
 }
 
 function parse(chunk: string): Document {
-  return parseDocument(chunk, { ...READ, ...WRITE });
+  return parseDocument(chunk, YAML_OPTIONS);
 }
 
 /** Written as the document was: its indentation, its spacing of braces, its line ends. */

@@ -1,9 +1,10 @@
 import { compareStrings } from "@bulrush/base";
+import { formatYaml } from "@bulrush/kube/yaml";
 import { builtInResources, formatProblem, type ResourceId, resourceIdOf, type ResourceType } from "@bulrush/convert";
 import type { Resource } from "@bulrush/model";
 import type { StoredListRequest, StoredResource } from "../../../api/writer.ts";
 import type { DirectoryIndex } from "./directory-index.ts";
-import { removeFromManifest, renderManifest, replaceInManifest } from "./edit-manifest.ts";
+import { removeFromManifest, replaceInManifest } from "./edit-manifest.ts";
 import { newFilePath } from "./new-file-path.ts";
 import { changedMeanwhile, type PendingFiles } from "./pending-files.ts";
 import { builtInStored, checkKind, checkRevision, errorFor, nameOf, storedOf, writable } from "./stored.ts";
@@ -68,7 +69,7 @@ export class WriteSession {
     for (let turn = 1; ; turn++) {
       const path = newFilePath(id, turn);
       if ((await this.#pending.read(path)) !== undefined) continue;
-      return this.#put(path, renderManifest(writable(resource, undefined)));
+      return this.#put(path, formatYaml(writable(resource, undefined)));
     }
   }
 

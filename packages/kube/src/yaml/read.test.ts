@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { readYamlDocument } from "./yaml-document.ts";
+import fc from "fast-check";
+import { readYamlDocument } from "./read.ts";
+import { formatYaml } from "./schema.ts";
 
 test("readYamlDocument() reads YAML and JSON, with the lines of what is in it", () => {
   const read = readYamlDocument("a:\n- b: 1\n- b: [2,\n    3]\n");
@@ -18,8 +20,10 @@ test("readYamlDocument() says what is wrong and where", () => {
   const rows: readonly (readonly [text: string, problem: RegExp, line: number])[] = [
     ["a: 1\nb: [", /flow|end/i, 2],
     ["a: 1\na: 2\n", /unique/i, 2],
-    ["a: 1\n---\nb: 2\n", /multiple documents/i, 2],
-    [BOMB, /alias/i, 1],
+    ["a: 1\n---\nb: 2\n", /multiple documents/i, 3],
+    [BOMB, /alias/i, 4],
+    ["a: &a [*a]", /recursive/, 1],
+    [`a: &a ${"x".repeat(10_000)}\nb: [${"*a,".repeat(200)}]`, /alias/, 2],
   ];
   for (const [text, problem, line] of rows) {
     const read = readYamlDocument(text);
@@ -36,3 +40,26 @@ const BOMB = [
   `c: &c [${Array.from({ length: 10 }, () => "*b").join(", ")}]`,
   `d: &d [${Array.from({ length: 10 }, () => "*c").join(", ")}]`,
 ].join("\n");
+
+test("formatYaml() writes block style and quotes only ambiguous strings", () => {
+  const value = { a: ["two words", "y", "0100", "0o7", ".5", "1:30"], b: {}, c: null };
+  assert.equal(
+    formatYaml(value),
+    'a:\n  - two words\n  - "y"\n  - "0100"\n  - "0o7"\n  - ".5"\n  - "1:30"\nb: {}\nc: null\n',
+  );
+});
+
+test("both parsers read back what formatYaml() wrote", () => {
+  const text = fc.string({ unit: fc.constantFrom(..."01_.exoyn-+:#<?'\" \t\n\r\u0085\u2028".split("")), maxLength: 5 });
+  fc.assert(
+    fc.property(fc.dictionary(text, fc.oneof(text, fc.jsonValue())), (data) => {
+      const value: unknown = JSON.parse(JSON.stringify({ data }));
+      // A merge key selects the full parser.
+      for (const suffix of ["", "<<: {}\n"]) {
+        const read = readYamlDocument(formatYaml(value) + suffix);
+        assert.deepEqual("value" in read ? read.value : read, value);
+      }
+    }),
+    { numRuns: 300 },
+  );
+});

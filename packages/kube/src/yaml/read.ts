@@ -1,0 +1,97 @@
+import { messageOf } from "@bulrush/base";
+import type { FieldPath } from "@bulrush/model";
+import { constructFromEvents, defineScalarTag, EVENT_ID, FAILSAFE_SCHEMA, mapTag, parseEvents } from "js-yaml";
+import { type Document, isNode, LineCounter, parseAllDocuments, YAMLError } from "yaml";
+import { documentValue } from "./document-value.ts";
+import { resolvePlainScalar, YAML_OPTIONS } from "./schema.ts";
+
+/** One document of a file, or the reason why it is invalid. Lines count from 1. */
+export type YamlDocument =
+  | {
+      /** Null for an empty document. */
+      readonly value: unknown;
+      /** Returns the line of a field, or of its nearest ancestor if the field is absent. Always 1 in JSON. */
+      readonly lineOf: (path: FieldPath) => number;
+    }
+  | { readonly problem: string; readonly line: number };
+
+/** Reads YAML or JSON as kubectl does. An invalid document does not affect the others. Never throws. */
+export function readYamlDocuments(text: string): readonly YamlDocument[] {
+  const source = text.replace(/^\uFEFF/, "");
+  try {
+    if (/^\s*[{[]/.test(source)) return [{ value: JSON.parse(source), lineOf: () => 1 }];
+    return readSimpleYaml(source);
+  } catch {
+    return readFullYaml(source);
+  }
+}
+
+/** Like {@link readYamlDocuments}, for a file that must not contain a second document. */
+export function readYamlDocument(text: string): YamlDocument {
+  const documents = readYamlDocuments(text).filter((document) => "problem" in document || document.value !== null);
+  const [first = { value: null, lineOf: () => 1 }, second] = documents;
+  if (second === undefined || "problem" in first) return first;
+  return "problem" in second ? second : { problem: "The file contains multiple documents", line: second.lineOf([]) };
+}
+
+const SIMPLE_SCHEMA = FAILSAFE_SCHEMA.withTags(
+  defineScalarTag("!plain", { implicit: true, resolve: resolvePlainScalar, identify: () => false }),
+  {
+    ...mapTag,
+    addPair: (map: Record<string, unknown>, key: unknown, value: unknown) =>
+      key === null || key === "<<" ? "unsupported key" : mapTag.addPair(map, key, value),
+  },
+);
+
+/**
+ * Reads valid YAML without aliases, merge keys or tags, and throws otherwise. `js-yaml` is about ten times as fast as
+ * `yaml`, which runs only if the caller asks for the line of a field.
+ */
+function readSimpleYaml(source: string): YamlDocument[] {
+  const events = parseEvents(source, {});
+  const values = constructFromEvents(events, { source, schema: SIMPLE_SCHEMA, maxAliases: 0 });
+  const roots = events.filter((_, i) => events[i - 1]?.type === EVENT_ID.DOCUMENT);
+  const lineAt = lineIndex(source);
+  let parsed: readonly Document[] | undefined;
+  return roots.map((root, i) => ({
+    value: values[i],
+    lineOf(path) {
+      if (path.length === 0 && "start" in root) return lineAt(root.start);
+      parsed ??= parseAllDocuments(source, YAML_OPTIONS);
+      return lineAt(offsetOf(parsed[i], path));
+    },
+  }));
+}
+
+function readFullYaml(source: string): YamlDocument[] {
+  const lineAt = lineIndex(source);
+  const invalid = (error: unknown): YamlDocument => ({
+    problem: messageOf(error),
+    line: lineAt(error instanceof YAMLError ? error.pos[0] : 0),
+  });
+  try {
+    return parseAllDocuments(source, YAML_OPTIONS).map((document) => {
+      try {
+        return { value: documentValue(document), lineOf: (path) => lineAt(offsetOf(document, path)) };
+      } catch (error) {
+        return invalid(error);
+      }
+    });
+  } catch (error) {
+    // Extreme nesting overflows the parser's stack.
+    return [invalid(error)];
+  }
+}
+
+function offsetOf(document: Document | undefined, path: FieldPath): number {
+  const node = document?.getIn(path, true);
+  if (isNode(node) && node.range) return node.range[0];
+  return path.length === 0 ? 0 : offsetOf(document, path.slice(0, -1));
+}
+
+function lineIndex(source: string): (offset: number) => number {
+  const lines = new LineCounter();
+  lines.addNewLine(0);
+  for (const { index } of source.matchAll(/\n/g)) lines.addNewLine(index + 1);
+  return (offset) => lines.linePos(offset).line;
+}
