@@ -1,6 +1,6 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
-import { loadManifests } from "@bulrush/datastore";
+import { loadManifests } from "@bulrush/datastore/manifests";
 import { parseAddress } from "@bulrush/ip";
 import { CALICO_V3, isObject, type Resource } from "@bulrush/model";
 import { openRouteConnection } from "@bulrush/netlink";

@@ -1,4 +1,4 @@
-import { type LoadedManifests, loadManifests } from "@bulrush/datastore";
+import { type LoadedManifests, loadManifests } from "@bulrush/datastore/manifests";
 import type { Update } from "@bulrush/model";
 import { ADMIN_URL, type ClusterOptions, LabCluster, SERVER_NAME, SYNC_PORT } from "./cluster.ts";
 import { Follower } from "./follower.ts";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
 import { seededRandom } from "@bulrush/base";
-import { loadManifests } from "@bulrush/datastore";
+import { loadManifests } from "@bulrush/datastore/manifests";
 import { convertResources } from "@bulrush/convert";
 import { Choices, tempDirectory } from "@bulrush/testkit";
 import { writeManifest } from "../lab/write-manifest.ts";

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { must } from "@bulrush/base";
-import { loadManifests } from "@bulrush/datastore";
+import { loadManifests } from "@bulrush/datastore/manifests";
 import { convertResources } from "@bulrush/convert";
 import { formatAddress } from "@bulrush/ip";
 import { CALICO_V3, type Resource } from "@bulrush/model";

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { type CommandIo, main } from "@bulrush/ctl";
-import { loadManifests } from "@bulrush/datastore";
+import { loadManifests } from "@bulrush/datastore/manifests";
 import { convertResources } from "@bulrush/convert";
 import { type Resource, type Update, validateResource } from "@bulrush/model";
 import { decodeServerMessage, encodeMessage, ProtoError } from "@bulrush/proto";

@@ -6,7 +6,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, watch, writeFileSync 
 import { join } from "node:path";
 import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { loadManifests } from "@bulrush/datastore";
+import { loadManifests } from "@bulrush/datastore/manifests";
 import { CALICO_V3 } from "@bulrush/model";
 import { tempDirectory } from "@bulrush/testkit";
 import { runCtl } from "../../harness/run-ctl.ts";

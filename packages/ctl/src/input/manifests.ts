@@ -1,4 +1,4 @@
-import { loadManifests } from "@bulrush/datastore";
+import { loadManifests } from "@bulrush/datastore/manifests";
 import { convertResources, formatProblem, type ManifestResource, type Problem } from "@bulrush/convert";
 import type { Update } from "@bulrush/model";
 import type { OptionSpec } from "../cli/command.ts";
