@@ -558,6 +558,9 @@ importers:
       prom-client:
         specifier: 15.1.3
         version: 15.1.3
+      sonic-boom:
+        specifier: 5.0.2
+        version: 5.0.2
     devDependencies:
       '@bulrush/testkit':
         specifier: workspace:*

@@ -7,10 +7,11 @@ export {
   type HealthSummary,
   type ReporterOptions,
 } from "./health/aggregator.ts";
-export { type HealthServerOptions, serveHealth } from "./health/health-server.ts";
+export { serveHealth } from "./health/health-server.ts";
 export type { HealthRow } from "./health/table.ts";
 export { type LiveServer, liveServer } from "./http/live-server.ts";
-export { type HttpServerHandle, type HttpServerOptions, serveHttp } from "./http/server.ts";
+export { type Reply, type Routes, simpleRouter, textReply } from "./http/router.ts";
+export { type HttpServerHandle, serveHttp, serveUnixSocket } from "./http/server.ts";
 export { CLIENT_AUTH_MODES, type ClientAuthMode, type HttpTlsOptions } from "./http/tls.ts";
 export { waitForSlowAddresses } from "./lifecycle/connect-patience.ts";
 export {
@@ -28,7 +29,6 @@ export {
   silentLogger,
 } from "./log/create-logger.ts";
 export { type LiveLog, liveLog } from "./log/live-log.ts";
-export { cleanFields } from "./log/fields.ts";
 export { LOG_LEVELS, type LogFields, type Logger, type LogLevel } from "./log/logger.ts";
 export { type LogSettings, openLog } from "./log/open-log.ts";
 export { LOG_SEVERITIES, logLevelOf, type LogSeverity } from "./log/severity.ts";
@@ -45,8 +45,5 @@ export type {
   QuantileOptions,
   Sample,
 } from "./metrics/metrics.ts";
-export { type MetricsServerOptions, serveMetrics } from "./metrics/metrics-server.ts";
-export { type ProcessMetricsOptions, registerProcessMetrics } from "./metrics/process-metrics.ts";
 export { createMetrics } from "./metrics/prometheus.ts";
-export { lastingSample, mergeSamples, type MetricsSample } from "./metrics/sample.ts";
-export { type MetricsSettings, type StartedMetrics, startMetrics } from "./metrics/start-metrics.ts";
+export { type MetricsSettings, startMetrics } from "./metrics/start-metrics.ts";

@@ -143,7 +143,7 @@ describe("serveAdminSocket()", { timeout: 120_000 }, () => {
       ["GET", "/api/v1/flows", 404, /FlowLogsLocalReporter/],
       ["GET", "/else", 404, /\/api\/v1\/drift/],
       ["POST", "/api/v1/drift", 405, /Only GET/],
-      ["GET", "//", 400, /Not a path/],
+      ["GET", "//", 400, /Invalid request path/],
       ["GET", "/api/v1/drift", 503, /has not started/],
     ];
     for (const [method, target, status, text] of answers) {
@@ -161,7 +161,7 @@ describe("serveAdminSocket()", { timeout: 120_000 }, () => {
     const { close, path } = await serve({ inspect, logger });
     const failed = await get(path, "/api/v1/drift");
     assert.deepEqual([failed.statusCode, await textOf(failed)], [500, "List rules failed: EINTR\n"]);
-    assert.ok(logger.records.some(({ message }) => message === "Cannot inspect the kernel"));
+    assert.ok(logger.records.some(({ message }) => message === "Failed to handle HTTP request"));
     fails = false;
     assert.equal((await get(path, "/api/v1/drift")).statusCode, 200);
     await close();
@@ -196,7 +196,7 @@ describe("serveAdminSocket()", { timeout: 120_000 }, () => {
     await new Promise<void>((resolve) => void living.listen(path, resolve));
     const logger = recordingLogger();
     const { clock, close } = await serve({ path, logger });
-    await waitFor(() => logger.records.some(({ message }) => /Cannot open the admin socket/.test(message)));
+    await waitFor(() => logger.records.some(({ message }) => /Failed to listen/.test(message)));
     await new Promise((resolve) => void living.close(resolve));
     await clock.advance(10_000);
     await waitFor(() => isThere(path));

@@ -1,139 +1,114 @@
-import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
-import { createServer as createTlsServer } from "node:https";
-import type { AddressInfo } from "node:net";
-import { type CancelTimer, type Clock, messageOf } from "@bulrush/base";
+import { once } from "node:events";
+import { chmodSync, mkdirSync, rmSync } from "node:fs";
+import { createServer, type RequestListener, type Server } from "node:http";
+import { type AddressInfo, connect } from "node:net";
+import { dirname } from "node:path";
+import { type Clock, messageOf, sleep } from "@bulrush/base";
 import type { Logger } from "../log/logger.ts";
-import { clientRefusal, type HttpTlsOptions, tlsMaterial } from "./tls.ts";
+import { createHttpsServer, type HttpTlsOptions } from "./tls.ts";
 
-/** A small server for other machines: reading only, plain or over TLS. */
-export interface HttpServerOptions {
-  /** For the log: "health", "metrics". */
+interface ServerOptions {
+  /** Identifies the server in the log. */
   readonly name: string;
-  /** Empty: all addresses. `localhost`: 127.0.0.1, whatever a resolver says. */
-  readonly host: string;
-  /** 0: any free port. */
-  readonly port: number;
-  /** Called for GET and HEAD only. */
-  readonly handler: (request: IncomingMessage, response: ServerResponse) => void;
-  /** Absent: plain HTTP. */
+  readonly handler: RequestListener;
+  /** Default: plain HTTP. */
   readonly tls?: HttpTlsOptions | undefined;
+  /** Further connections are refused. Default: 64. */
+  readonly maxConnections?: number;
   readonly clock: Clock;
   readonly logger: Logger;
 }
 
-/** A server that was started. The caller closes it. */
-export interface HttpServerHandle {
-  /** Resolves at the first successful listen. Never rejects: failures are logged and tried again. */
-  readonly listening: Promise<AddressInfo>;
-  /** Stops listening and trying, ends the open connections. */
+export interface TcpAddress {
+  /** Empty for all addresses. */
+  readonly host: string;
+  /** 0 for any free port. */
+  readonly port: number;
+}
+
+/** A running server. The caller must close it. */
+export interface HttpServerHandle<Address = AddressInfo> {
+  /** Resolves once the server listens. Never rejects: failures are logged and retried every second. */
+  readonly listening: Promise<Address>;
+  /** Stops listening or retrying, and closes all connections. */
   close(): Promise<void>;
 }
 
 const RETRY_MS = 1000;
-/** A probe or a scrape needs few of them; more are refused, not queued. */
 const MAX_CONNECTIONS = 64;
-const REQUEST_TIMEOUT_MS = 10_000;
-const MAX_HEADER_BYTES = 8192;
+const TIMEOUTS = { handshakeTimeout: 10_000, headersTimeout: 10_000, requestTimeout: 10_000 };
 
-/**
- * A small server for probes and scrapes on node:http: GET and HEAD, few connections, short time-outs. It listens, and
- * tries again every second when it cannot (the port is taken, the certificate does not load).
- */
-export function serveHttp(options: HttpServerOptions): HttpServerHandle {
-  const { logger, clock } = options;
-  let closed = false;
-  let server: Server | undefined;
-  let cancelRetry: CancelTimer = () => {};
-  let lastFailure: string | undefined;
-  const { promise: listening, resolve } = Promise.withResolvers<AddressInfo>();
-
-  const retry = (error: unknown): void => {
-    server?.close();
-    server = undefined;
-    if (closed) return;
-    const message = messageOf(error);
-    // The same failure every second is said once.
-    if (message !== lastFailure)
-      logger.warn("Cannot listen, will try again every second", {
-        server: options.name,
-        host: options.host,
-        port: options.port,
-        error,
-      });
-    lastFailure = message;
-    cancelRetry = clock.after(RETRY_MS, listen);
-  };
-  const listen = (): void => {
-    try {
-      server = makeServer(options);
-    } catch (error) {
-      retry(error);
-      return;
-    }
-    const current = server;
-    current.once("error", retry);
-    // A resolver may give ::1 alone, where not every probe looks, another host's address, or nothing.
-    const host = options.host === "localhost" ? "127.0.0.1" : options.host;
-    current.listen({ port: options.port, ...(host !== "" && { host }) }, () => {
-      current.off("error", retry);
-      current.on("error", (error) => logger.warn("Server error", { server: options.name, error }));
-      lastFailure = undefined;
-      const address = current.address() as AddressInfo;
-      logger.info("Listening", { server: options.name, address: address.address, port: address.port });
-      resolve(address);
-    });
-  };
-  listen();
-
-  return {
-    listening,
-    close: () =>
-      new Promise((done) => {
-        closed = true;
-        cancelRetry();
-        if (server === undefined) return done();
-        server.close(() => done());
-        server.closeAllConnections();
-      }),
-  };
-}
-
-function makeServer(options: HttpServerOptions): Server {
-  const limits = {
-    requestTimeout: REQUEST_TIMEOUT_MS,
-    headersTimeout: REQUEST_TIMEOUT_MS,
-    maxHeaderSize: MAX_HEADER_BYTES,
-  };
-  const { tls } = options;
-  const handle = (request: IncomingMessage, response: ServerResponse): void => {
-    const refusal = tls === undefined ? undefined : clientRefusal(request.socket, tls.clientAuth);
-    if (refusal !== undefined) {
-      response.writeHead(403, { "content-type": "text/plain", connection: "close" }).end(`${refusal}\n`);
-      return;
-    }
-    if (request.method !== "GET" && request.method !== "HEAD") {
-      response.writeHead(405, { allow: "GET, HEAD", connection: "close" }).end();
-      return;
-    }
-    options.handler(request, response);
-  };
-  if (tls === undefined) return bounded(createServer(limits, handle));
-
-  const material = tlsMaterial(tls);
-  const server = createTlsServer({ ...limits, ...material.load() }, handle);
-  server.on("tlsClientError", (error) => options.logger.debug("TLS handshake failed", { server: options.name, error }));
-  // Before the handshake of each connection: a renewed certificate counts from the next one on.
-  server.prependListener("connection", () => {
-    try {
-      if (material.changed()) server.setSecureContext(material.load());
-    } catch (error) {
-      options.logger.warn("New certificate does not load, the old one stays", { server: options.name, error });
-    }
+/** Serves HTTP or HTTPS on a TCP port. */
+export function serveHttp(options: ServerOptions & TcpAddress): HttpServerHandle {
+  // A resolver may map localhost to ::1 only, which not every probe tries.
+  const host = options.host === "localhost" ? "127.0.0.1" : options.host;
+  return serve(options, async (server) => {
+    await once(server.listen({ port: options.port, ...(host !== "" && { host }) }), "listening");
+    const address = server.address() as AddressInfo;
+    options.logger.info("Listening", { server: options.name, address: address.address, port: address.port });
+    return address;
   });
-  return bounded(server);
 }
 
-function bounded<S extends Server>(server: S): S {
-  server.maxConnections = MAX_CONNECTIONS;
-  return server;
+/** Serves HTTP on a Unix socket that only its owner can open. Replaces a socket left behind by a dead process. */
+export function serveUnixSocket(path: string, options: ServerOptions): HttpServerHandle<string> {
+  return serve(options, async (server) => {
+    mkdirSync(dirname(path), { recursive: true });
+    if (await isInUse(path)) throw new Error(`Another process is listening on ${path}`);
+    rmSync(path, { force: true });
+    await once(server.listen(path), "listening");
+    chmodSync(path, 0o600);
+    return path;
+  });
+}
+
+function serve<Address>(options: ServerOptions, bind: (server: Server) => Promise<Address>): HttpServerHandle<Address> {
+  const { handler, tls, clock } = options;
+  const logger = options.logger.child({ server: options.name });
+  const listening = Promise.withResolvers<Address>();
+  const closing = new AbortController();
+
+  async function listenWithRetry(): Promise<Server | undefined> {
+    let lastFailure: string | undefined;
+    while (!closing.signal.aborted) {
+      let server: Server | undefined;
+      try {
+        server =
+          tls === undefined ? createServer(TIMEOUTS, handler) : createHttpsServer(TIMEOUTS, tls, handler, logger);
+        server.maxConnections = options.maxConnections ?? MAX_CONNECTIONS;
+        listening.resolve(await bind(server));
+        return server.on("error", (error) => logger.warn("Failed to accept a connection", { error }));
+      } catch (error) {
+        server?.close();
+        if (messageOf(error) !== lastFailure) logger.warn("Failed to listen; retrying every second", { error });
+        lastFailure = messageOf(error);
+        await sleep(clock, RETRY_MS, closing.signal).catch(() => {});
+      }
+    }
+    return undefined;
+  }
+
+  const started = listenWithRetry();
+  return {
+    listening: listening.promise,
+    async close() {
+      closing.abort();
+      const server = await started;
+      // This releases the address at once. The close event would also wait for stalled TLS handshakes.
+      server?.close();
+      server?.closeAllConnections();
+    },
+  };
+}
+
+async function isInUse(path: string): Promise<boolean> {
+  const socket = connect(path);
+  try {
+    await once(socket, "connect");
+    return true;
+  } catch {
+    return false;
+  } finally {
+    socket.destroy();
+  }
 }

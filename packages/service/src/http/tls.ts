@@ -1,8 +1,12 @@
+import { X509Certificate } from "node:crypto";
 import { readFileSync, statSync } from "node:fs";
+import type { RequestListener } from "node:http";
+import { createServer, type Server, type ServerOptions } from "node:https";
 import type { Socket } from "node:net";
 import { createSecureContext, type SecureContextOptions, TLSSocket } from "node:tls";
 import { messageOf } from "@bulrush/base";
 import { ServiceError } from "../errors.ts";
+import type { Logger } from "../log/logger.ts";
 
 /** As upstream's PrometheusMetricsClientAuth has them. */
 export const CLIENT_AUTH_MODES = [
@@ -24,70 +28,74 @@ export interface HttpTlsOptions {
   readonly clientAuth: ClientAuthMode;
 }
 
-/** The certificates of one server. */
-export interface TlsMaterial {
-  /** Reads all files. Throws SERVICE_TLS, naming the file, when one cannot be read or does not parse. */
-  load(): SecureContextOptions & { requestCert: boolean; rejectUnauthorized: boolean };
-  /** True once after any of the files changed since the last load. */
-  changed(): boolean;
+/**
+ * Creates an HTTPS server that reloads its certificate files when they change. Invalid or expired replacements are
+ * logged and ignored.
+ *
+ * @throws ServiceError SERVICE_TLS if the initial files cannot be loaded.
+ */
+export function createHttpsServer(
+  options: ServerOptions,
+  tls: HttpTlsOptions,
+  handler: RequestListener,
+  logger: Logger,
+): Server {
+  const files = [tls.keyFile, tls.certFile, tls.caFile].filter((path) => path !== "");
+  let loaded = fingerprint(files);
+  const server = createServer({
+    ...options,
+    ...loadCertificates(tls),
+    requestCert: tls.clientAuth !== "NoClientCert",
+    // The other modes are checked per request, so that the response can give the reason.
+    rejectUnauthorized: tls.clientAuth === "RequireAndVerifyClientCert",
+  });
+  server.on("request", (request, response) => {
+    const refusal = clientRefusal(request.socket, tls.clientAuth);
+    if (refusal === undefined) handler(request, response);
+    else response.writeHead(403, { "content-type": "text/plain", connection: "close" }).end(`${refusal}\n`);
+  });
+  server.on("tlsClientError", (error) => logger.debug("TLS handshake failed", { error }));
+  server.prependListener("connection", () => {
+    try {
+      const current = fingerprint(files);
+      if (current === loaded) return;
+      loaded = current;
+      const context = loadCertificates(tls);
+      const { validTo } = new X509Certificate(context.cert);
+      if (Date.parse(validTo) <= Date.now()) throw new Error(`${tls.certFile} expired at ${validTo}`);
+      server.setSecureContext(context);
+    } catch (error) {
+      logger.warn("Failed to reload certificates; keeping the previous ones", { error });
+    }
+  });
+  return server;
 }
 
-export function tlsMaterial(options: HttpTlsOptions): TlsMaterial {
-  const files = [options.keyFile, options.certFile, options.caFile].filter((path) => path !== "");
-  let loaded = "";
-  return {
-    load() {
-      loaded = fingerprint(files);
-      const context = {
-        key: read("key", options.keyFile),
-        cert: read("certificate", options.certFile),
-        ...(options.caFile !== "" && { ca: read("CA", options.caFile) }),
-        minVersion: "TLSv1.2" as const,
-      };
-      try {
-        createSecureContext(context);
-      } catch (error) {
-        throw new ServiceError(
-          `Load key "${options.keyFile}" and certificate "${options.certFile}": ${messageOf(error)}`,
-          {
-            code: "SERVICE_TLS",
-            op: "Load certificate",
-            cause: error,
-            data: { ...options },
-          },
-        );
-      }
-      return {
-        ...context,
-        requestCert: options.clientAuth !== "NoClientCert",
-        // The two modes in between are judged per request, where the client can be told why.
-        rejectUnauthorized: options.clientAuth === "RequireAndVerifyClientCert",
-      };
-    },
-    changed: () => fingerprint(files) !== loaded,
-  };
+function loadCertificates({ keyFile, certFile, caFile }: HttpTlsOptions): SecureContextOptions & { cert: Buffer } {
+  try {
+    const context = {
+      key: readFileSync(keyFile),
+      cert: readFileSync(certFile),
+      ...(caFile !== "" && { ca: readFileSync(caFile) }),
+      minVersion: "TLSv1.2" as const,
+    };
+    createSecureContext(context);
+    // createSecureContext ignores a malformed CA, which would lock out every client.
+    if (context.ca !== undefined) void new X509Certificate(context.ca);
+    return context;
+  } catch (cause) {
+    const files = `key "${keyFile}", certificate "${certFile}" and CA "${caFile}"`;
+    throw new ServiceError(`Failed to load ${files}: ${messageOf(cause)}`, { code: "SERVICE_TLS", cause });
+  }
 }
 
 /** Why a client with this connection may not be served; undefined when it may. */
-export function clientRefusal(socket: Socket, mode: ClientAuthMode): string | undefined {
+function clientRefusal(socket: Socket, mode: ClientAuthMode): string | undefined {
   if (mode === "NoClientCert" || !(socket instanceof TLSSocket)) return undefined;
   const given = Object.keys(socket.getPeerCertificate()).length > 0;
   if (!given) return mode === "VerifyClientCertIfGiven" ? undefined : "A client certificate is required";
   if (mode === "RequireAnyClientCert" || socket.authorized) return undefined;
   return `The client certificate is not accepted: ${socket.authorizationError?.message ?? "unknown reason"}`;
-}
-
-function read(what: string, path: string): Buffer {
-  try {
-    return readFileSync(path);
-  } catch (error) {
-    throw new ServiceError(`Read ${what} file "${path}": ${messageOf(error)}`, {
-      code: "SERVICE_TLS",
-      op: "Read certificate file",
-      cause: error,
-      data: { path },
-    });
-  }
 }
 
 /** Changes when a file is written, replaced or removed. */

@@ -1,21 +1,20 @@
 import { openSync } from "node:fs";
+import { createRequire } from "node:module";
 import { isatty } from "node:tty";
 import { type DestinationStream, multistream, type Logger as PinoLogger, pino, stdTimeFunctions } from "pino";
+import type PinoPretty from "pino-pretty";
 import { messageOf } from "@bulrush/base";
 import { ServiceError } from "../errors.ts";
 import { cleanFields } from "./fields.ts";
 import { LogSink } from "./log-sink.ts";
 import { LOG_LEVELS, type LogFields, type Logger, type LogLevel } from "./logger.ts";
-import { prettyLine } from "./pretty.ts";
 
-/** One place that lines go to. Each has a level and a form of its own. */
+/** A log destination. A terminal receives formatted text; any other destination receives JSON lines. */
 export interface LogOutput {
   /** A file is opened for appending and made when missing. */
   readonly to: "stdout" | "stderr" | { readonly file: string } | { readonly write: (line: string) => void };
   /** The least level that is written here. */
   readonly level: LogLevel;
-  /** "auto" (default): pretty on a terminal, JSON elsewhere. */
-  readonly format?: "json" | "pretty" | "auto";
 }
 
 /** Where lines go, and what a slow reader costs. */
@@ -104,24 +103,29 @@ interface OpenOutput {
 function openOutput(output: LogOutput, dropWhenBlocked: boolean): OpenOutput {
   const { to } = output;
   if (typeof to === "object" && "write" in to) {
-    const pretty = output.format === "pretty";
     return {
-      stream: { write: (line: string) => to.write(pretty ? prettyLine(line, false) : line) },
+      stream: to,
       flush: () => {},
       dropped: () => 0,
       close: () => {},
     };
   }
   const fd = to === "stdout" ? 1 : to === "stderr" ? 2 : openLogFile(to.file);
-  const terminal = isatty(fd);
-  const pretty = output.format === "pretty" || (output.format !== "json" && terminal);
   const sink = new LogSink({ fd, isAsync: dropWhenBlocked });
   return {
-    stream: { write: (line: string) => sink.write(pretty ? prettyLine(line, terminal) : line) },
+    stream: isatty(fd) ? prettyPrint(sink) : sink,
     flush: () => sink.flush(),
     dropped: () => sink.dropped,
     close: () => sink.close(),
   };
+}
+
+function prettyPrint(sink: LogSink): DestinationStream {
+  // Loaded on demand: production processes do not log to a terminal.
+  const require = createRequire(import.meta.url);
+  const { prettyFactory } = require("pino-pretty") as typeof PinoPretty;
+  const format = prettyFactory({ singleLine: true, ignore: "program" });
+  return { write: (line) => sink.write(format(line)) };
 }
 
 function openLogFile(path: string): number {

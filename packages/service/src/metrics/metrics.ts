@@ -1,5 +1,3 @@
-import type { MetricsSample } from "./sample.ts";
-
 /** Only grows. */
 export interface Counter {
   /** Adds `by`, 1 by default; never negative. */
@@ -75,14 +73,7 @@ export interface Metrics {
   summary(options: MetricOptions & QuantileOptions): Observer;
   summaryFamily<L extends string>(options: LabelledOptions<L> & QuantileOptions): Family<Observer, L>;
   /** Buckets, since the start. */
-  histogram(options: MetricOptions & BucketOptions): Observer;
   histogramFamily<L extends string>(options: LabelledOptions<L> & BucketOptions): Family<Observer, L>;
-  /** The page in Prometheus text format, with what `addSamples` gives. */
+  /** The page in Prometheus text format. */
   text(): Promise<string>;
-  /** All values of this registry, to be shown by one in another thread. */
-  sample(): Promise<MetricsSample>;
-  /** The page shows these samples too (see `mergeSamples`); read when it is made. Must be quick and must not throw. */
-  addSamples(read: () => readonly MetricsSample[]): void;
-  /** Of the page, for the HTTP header. */
-  readonly contentType: string;
 }

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createMetrics } from "./prometheus.ts";
-import { registerProcessMetrics } from "./process-metrics.ts";
 
 const samples = (page: string, name: string): string[] =>
   page.split("\n").filter((line) => line.startsWith(name) && !line.startsWith("#"));
@@ -18,7 +17,10 @@ test("createMetrics() shows each kind of metric on the page", async () => {
   metrics.gaugeFrom({ name: "g_read", help: "Read" }, () => 7);
   metrics.counterFrom({ name: "c_read", help: "Read" }, () => 9);
   metrics.summary({ name: "s_seconds", help: "Times" }).observe(2);
-  metrics.histogram({ name: "h_seconds", help: "Times", buckets: [1, 3] }).observe(2);
+  metrics
+    .histogramFamily({ name: "h_seconds", help: "Times", labels: [], buckets: [1, 3] })
+    .with({})
+    .observe(2);
   const page = await metrics.text();
   assert.match(page, /# HELP c_total Counts\n# TYPE c_total counter\n/);
   assert.deepEqual(samples(page, "c_total"), ["c_total 3"]);
@@ -75,17 +77,4 @@ test("createMetrics() refuses a name that is made twice", () => {
   const metrics = createMetrics();
   metrics.counter({ name: "twice", help: "x" });
   assert.throws(() => metrics.gauge({ name: "twice", help: "x" }), { name: "AssertionError" });
-});
-
-test("registerProcessMetrics() gives what each switch says", async () => {
-  const some = createMetrics();
-  registerProcessMetrics(some, { process: true, runtime: false });
-  const page = await some.text();
-  assert.ok(Number(samples(page, "process_resident_memory_bytes")[0]?.split(" ")[1]) > 1e6);
-  assert.ok(Number(samples(page, "process_open_fds")[0]?.split(" ")[1]) > 2);
-  assert.equal(samples(page, "nodejs_").length, 0);
-  const other = createMetrics();
-  registerProcessMetrics(other, { process: false, runtime: true });
-  assert.match(await other.text(), /nodejs_heap_used_bytes \d/);
-  assert.doesNotMatch(await other.text(), /process_/);
 });

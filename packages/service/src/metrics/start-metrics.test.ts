@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { test } from "node:test";
-import { ManualClock, recordingLogger } from "@bulrush/testkit";
+import { test, type TestContext } from "node:test";
+import { ManualClock, recordingLogger, waitFor } from "@bulrush/testkit";
 import { type MetricsSettings, startMetrics } from "./start-metrics.ts";
 
 const SETTINGS: MetricsSettings = {
@@ -15,45 +15,39 @@ const SETTINGS: MetricsSettings = {
   PrometheusProcessMetricsEnabled: true,
 };
 
-const settled = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
-
-function start(change: Partial<MetricsSettings>): ReturnType<typeof startMetrics> & { readonly said: () => string[] } {
+function start(t: TestContext) {
   const logger = recordingLogger();
-  const started = startMetrics({ ...SETTINGS, ...change }, { clock: new ManualClock(), logger });
-  return { ...started, said: () => logger.records.map(({ message }) => message) };
+  const started = startMetrics(SETTINGS, { clock: new ManualClock(), logger });
+  t.after(() => started.close());
+  const firstRecord = () => waitFor(() => logger.records[0] ?? false);
+  return { ...started, firstRecord };
 }
 
-test("startMetrics() registers what the settings ask for", async () => {
-  const rows: readonly [change: Partial<MetricsSettings>, process: boolean, runtime: boolean][] = [
-    [{}, true, true],
-    [{ PrometheusGoMetricsEnabled: false }, true, false],
-    [{ PrometheusProcessMetricsEnabled: false }, false, true],
-  ];
-  for (const [change, process, runtime] of rows) {
-    const page = await start(change).page.text();
-    assert.deepEqual(
-      [page.includes("process_cpu_seconds_total"), page.includes("nodejs_heap_used_bytes")],
-      [process, runtime],
-    );
-  }
+test("startMetrics() serves the metric groups that the current settings enable", async (t) => {
+  const { metrics, update, firstRecord } = start(t);
+  metrics.counter({ name: "x_total", help: "x" }).inc();
+  for (const process of [true, false])
+    for (const runtime of [true, false]) {
+      update({
+        ...SETTINGS,
+        PrometheusMetricsEnabled: true,
+        PrometheusProcessMetricsEnabled: process,
+        PrometheusGoMetricsEnabled: runtime,
+      });
+      const { fields } = await firstRecord();
+      const response = await fetch(`http://127.0.0.1:${Number(fields["port"])}/metrics`);
+      assert.match(response.headers.get("content-type") ?? "", /^text\/plain; version=0\.0\.4/);
+      const page = await response.text();
+      assert.match(page, /^x_total 1$/m);
+      for (const name of ["cpu_seconds_total", "resident_memory_bytes", "open_fds", "max_fds", "start_time_seconds"])
+        assert.equal(page.includes(`\nprocess_${name} `), process, name);
+      for (const name of ["heap_size_used_bytes", "eventloop_utilization"])
+        assert.equal(page.includes(`\nnodejs_${name} `), runtime, name);
+    }
 });
 
-test("startMetrics() serves only where the settings say so, and with TLS where they name a key or a certificate", async () => {
-  assert.deepEqual(start({}).said(), []);
-  const served = start({ PrometheusMetricsEnabled: true });
-  await settled();
-  await served.close();
-  const tls = start({ PrometheusMetricsEnabled: true, PrometheusMetricsCertFile: "/missing" });
-  await settled();
-  assert.deepEqual(tls.said(), ["Cannot listen, will try again every second"]);
-  await tls.close();
-});
-
-test("update() of startMetrics() takes up what is registered and whether it is served", async () => {
-  const started = start({ PrometheusGoMetricsEnabled: false });
-  started.update({ ...SETTINGS, PrometheusMetricsEnabled: true, PrometheusMetricsCertFile: "/missing" });
-  await settled();
-  assert.deepEqual(started.said(), ["Cannot listen, will try again every second"]);
-  assert.match(await started.page.text(), /nodejs_heap_used_bytes/);
-  await started.close();
+test("startMetrics() does not fall back to plain HTTP when the certificate is missing", async (t) => {
+  const { update, firstRecord } = start(t);
+  update({ ...SETTINGS, PrometheusMetricsEnabled: true, PrometheusMetricsCertFile: "/missing" });
+  assert.match((await firstRecord()).message, /^Failed to listen/);
 });

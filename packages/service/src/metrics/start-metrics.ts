@@ -1,10 +1,11 @@
 import type { Clock } from "@bulrush/base";
+import { collectDefaultMetrics, Gauge, Registry } from "prom-client";
 import { liveServer } from "../http/live-server.ts";
+import { type Reply, type Router, simpleRouter } from "../http/router.ts";
+import { serveHttp, type TcpAddress } from "../http/server.ts";
 import type { ClientAuthMode, HttpTlsOptions } from "../http/tls.ts";
 import type { Logger } from "../log/logger.ts";
 import type { Metrics } from "./metrics.ts";
-import { type MetricsPage, serveMetrics } from "./metrics-server.ts";
-import { registerProcessMetrics } from "./process-metrics.ts";
 import { createMetrics } from "./prometheus.ts";
 
 /** What the settings of a process say of its metrics. */
@@ -21,57 +22,79 @@ export interface MetricsSettings {
 }
 
 /** The registry of a process, and its server where the settings ask for one. The caller closes it. */
-export interface StartedMetrics {
+interface StartedMetrics {
   /** Where the parts of the process register theirs. */
   readonly metrics: Metrics;
-  /** What is served: those, and what the process says of itself. */
-  readonly page: MetricsPage;
   /** Takes up other settings. */
   update(settings: MetricsSettings): void;
   /** Ends the server, if the settings ask for one. */
   close(): Promise<void>;
 }
 
-/** The metrics of a process as its settings have them, served if they say so. */
-export function startMetrics(
-  settings: MetricsSettings,
-  { clock, logger }: { readonly clock: Clock; readonly logger: Logger },
-): StartedMetrics {
-  const metrics = createMetrics();
-  let own: Metrics = createMetrics();
-  const page: MetricsPage = {
-    contentType: metrics.contentType,
-    text: async () => `${await metrics.text()}${await own.text()}`,
-  };
-  const server = liveServer<MetricsSettings>((wanted) => {
-    if (!wanted.PrometheusMetricsEnabled) return undefined;
-    const { PrometheusMetricsHost: host, PrometheusMetricsPort: port } = wanted;
-    return serveMetrics({ metrics: page, host, port, tls: tlsOf(wanted), clock, logger });
-  });
-  const update = (wanted: MetricsSettings): void => {
-    own = createMetrics();
-    registerProcessMetrics(own, {
-      process: wanted.PrometheusProcessMetricsEnabled,
-      runtime: wanted.PrometheusGoMetricsEnabled,
-    });
-    server.update(serverSettings(wanted));
-  };
-  update(settings);
-  return { metrics, page, update, close: () => server.close() };
+interface MetricsDependencies {
+  readonly router?: Router;
+  readonly clock: Clock;
+  readonly logger: Logger;
 }
 
-function serverSettings(settings: MetricsSettings): MetricsSettings {
-  return {
-    PrometheusMetricsEnabled: settings.PrometheusMetricsEnabled,
-    PrometheusMetricsHost: settings.PrometheusMetricsHost,
-    PrometheusMetricsPort: settings.PrometheusMetricsPort,
-    PrometheusMetricsCertFile: settings.PrometheusMetricsCertFile,
-    PrometheusMetricsKeyFile: settings.PrometheusMetricsKeyFile,
-    PrometheusMetricsCAFile: settings.PrometheusMetricsCAFile,
-    PrometheusMetricsClientAuth: settings.PrometheusMetricsClientAuth,
-    PrometheusGoMetricsEnabled: true,
-    PrometheusProcessMetricsEnabled: true,
-  };
+/** Creates the registry of a process and, while the settings enable it, serves it at `/metrics`. */
+export function startMetrics(
+  initial: MetricsSettings,
+  { router = simpleRouter, clock, logger }: MetricsDependencies,
+): StartedMetrics {
+  const metrics = createMetrics();
+  const runtime = createRuntimeRegistry();
+  let settings = initial;
+
+  async function scrape(): Promise<Reply> {
+    const enabled = runtime
+      .getMetricsAsArray()
+      .filter(({ name }) =>
+        name.startsWith("process_") ? settings.PrometheusProcessMetricsEnabled : settings.PrometheusGoMetricsEnabled,
+      );
+    const parts = await Promise.all([
+      metrics.text(),
+      ...enabled.map(({ name }) => runtime.getSingleMetricAsString(name)),
+    ]);
+    return { status: 200, contentType: runtime.contentType, body: `${parts.join("\n")}\n` };
+  }
+
+  const server = liveServer<(TcpAddress & { tls: HttpTlsOptions | undefined }) | undefined>((endpoint) => {
+    if (endpoint === undefined) return undefined;
+    return serveHttp({ ...endpoint, name: "metrics", handler: router({ "/metrics": scrape }, logger), clock, logger });
+  });
+
+  function update(next: MetricsSettings): void {
+    settings = next;
+    const endpoint = { host: next.PrometheusMetricsHost, port: next.PrometheusMetricsPort, tls: tlsOf(next) };
+    server.update(next.PrometheusMetricsEnabled ? endpoint : undefined);
+  }
+
+  update(initial);
+  return { metrics, update, close: () => server.close() };
+}
+
+/** The standard `process_*` and `nodejs_*` metrics. */
+function createRuntimeRegistry(): Registry {
+  const register = new Registry();
+  // Sampling event loop lag every 10 ms costs an idle process 0.8% of a core and cannot be disabled. Sample rarely,
+  // drop the resulting statistics, and report utilization instead.
+  collectDefaultMetrics({ register, eventLoopMonitoringPrecision: 60_000 });
+  for (const { name } of register.getMetricsAsArray())
+    if (name.startsWith("nodejs_eventloop_lag_")) register.removeSingleMetric(name);
+
+  let previous = performance.eventLoopUtilization();
+  const utilization = new Gauge({
+    name: "nodejs_eventloop_utilization",
+    help: "Fraction of the time since the last scrape that the event loop was busy",
+    registers: [],
+    collect() {
+      this.set(performance.eventLoopUtilization(previous).utilization);
+      previous = performance.eventLoopUtilization();
+    },
+  });
+  register.registerMetric(utilization);
+  return register;
 }
 
 /** HTTPS when a key or a certificate is set. */

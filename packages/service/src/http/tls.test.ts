@@ -6,20 +6,28 @@ import { test } from "node:test";
 import type { TLSSocket } from "node:tls";
 import { messageOf, systemClock } from "@bulrush/base";
 import { recordingLogger, tempDirectory } from "@bulrush/testkit";
-import type { ClientAuthMode } from "../http/tls.ts";
-import { serveMetrics } from "./metrics-server.ts";
-import { createMetrics } from "./prometheus.ts";
+import { serveHttp } from "./server.ts";
+import type { ClientAuthMode } from "./tls.ts";
 
 const TESTDATA = join(import.meta.dirname, "../../testdata");
 const data = (name: string): string => join(TESTDATA, name);
 const directory = tempDirectory();
 
 function start(clientAuth: ClientAuthMode, files = { keyFile: data("server.key"), certFile: data("server.pem") }) {
-  const metrics = createMetrics();
-  metrics.counter({ name: "x_total", help: "x" }).inc();
   const logger = recordingLogger();
   const tls = { ...files, caFile: data("ca.pem"), clientAuth };
-  return { logger, server: serveMetrics({ metrics, host: "localhost", port: 0, tls, clock: systemClock(), logger }) };
+  return {
+    logger,
+    server: serveHttp({
+      name: "test",
+      handler: (_, response) => response.end(),
+      host: "localhost",
+      port: 0,
+      tls,
+      clock: systemClock(),
+      logger,
+    }),
+  };
 }
 
 /** The status and the server's name, or "refused". */
@@ -41,21 +49,6 @@ function scrape(
   });
 }
 
-test("serveMetrics() serves the page over plain HTTP", async () => {
-  const metrics = createMetrics();
-  metrics.counter({ name: "x_total", help: "x" }).inc();
-  const server = serveMetrics({ metrics, host: "localhost", port: 0, clock: systemClock(), logger: recordingLogger() });
-  const { port } = await server.listening;
-  try {
-    const response = await fetch(`http://localhost:${port}/metrics`);
-    assert.match(response.headers.get("content-type") ?? "", /^text\/plain; version=0\.0\.4/);
-    assert.match(await response.text(), /^x_total 1$/m);
-    assert.equal((await fetch(`http://localhost:${port}/other`)).status, 404);
-  } finally {
-    await server.close();
-  }
-});
-
 const rows: readonly [mode: ClientAuthMode, none: number | "refused", signed: number, stranger: number | "refused"][] =
   [
     ["NoClientCert", 200, 200, 200],
@@ -64,7 +57,7 @@ const rows: readonly [mode: ClientAuthMode, none: number | "refused", signed: nu
     ["RequireAndVerifyClientCert", "refused", 200, "refused"],
   ];
 for (const [mode, none, signed, stranger] of rows) {
-  test(`serveMetrics() with ${mode} serves whom it says`, async () => {
+  test(`serveHttp() with ${mode} serves whom it says`, async () => {
     const { server } = start(mode);
     const { port } = await server.listening;
     try {
@@ -77,7 +70,7 @@ for (const [mode, none, signed, stranger] of rows) {
   });
 }
 
-test("serveMetrics() uses a renewed certificate at the next connection and keeps the old one, when the new is bad", async () => {
+test("serveHttp() uses a renewed certificate at the next connection and keeps the old one, when the new is bad", async () => {
   const files = { keyFile: join(directory, "tls.key"), certFile: join(directory, "tls.crt") };
   copyFileSync(data("server.key"), files.keyFile);
   copyFileSync(data("server.pem"), files.certFile);
@@ -90,15 +83,15 @@ test("serveMetrics() uses a renewed certificate at the next connection and keeps
     assert.equal((await scrape(port, "none")).peer, "client");
     writeFileSync(files.certFile, "not a certificate");
     assert.equal((await scrape(port, "none")).peer, "client");
-    assert.ok(logger.records.some((record) => record.level === "warn" && record.message.includes("does not load")));
+    assert.ok(logger.records.some((record) => record.level === "warn" && record.message.includes("Failed to reload")));
   } finally {
     await server.close();
   }
 });
 
-test("serveMetrics() names the file, when a certificate is missing at the start", async () => {
+test("serveHttp() names the file, when a certificate is missing at the start", async () => {
   const { server, logger } = start("NoClientCert", { keyFile: "/nonexistent.key", certFile: data("server.pem") });
   const failure = logger.records.find((record) => record.level === "warn");
-  assert.match(messageOf(failure?.fields["error"]), /^Read key file "\/nonexistent\.key"/);
+  assert.match(messageOf(failure?.fields["error"]), /^Failed to load key "\/nonexistent\.key"/);
   await server.close();
 });

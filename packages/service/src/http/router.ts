@@ -1,0 +1,49 @@
+import type { IncomingMessage, RequestListener } from "node:http";
+import { pipeline, type Readable } from "node:stream";
+import { messageOf } from "@bulrush/base";
+import type { Logger } from "../log/logger.ts";
+
+export interface Reply {
+  readonly status: number;
+  readonly contentType: string;
+  /** A stream is destroyed when the client disconnects. */
+  readonly body: string | Readable;
+}
+
+/** GET handlers by exact path. A handler that throws produces a 500 response. */
+export type Routes = Readonly<Record<string, (query: URLSearchParams) => Reply | Promise<Reply>>>;
+
+/** Turns routes into a request listener. */
+export type Router = (routes: Routes, logger: Logger) => RequestListener;
+
+export function textReply(status: number, body: string): Reply {
+  return { status, contentType: "text/plain; charset=utf-8", body };
+}
+
+/** The agent's router. The agent runs on every node, so it avoids the memory cost of a web framework. */
+export function simpleRouter(routes: Routes, logger: Logger): RequestListener {
+  async function dispatch(request: IncomingMessage): Promise<Reply> {
+    const url = URL.parse(request.url ?? "/", "http://localhost");
+    if (url === null) return textReply(400, "Invalid request path\n");
+    if (request.method !== "GET" && request.method !== "HEAD") return textReply(405, "Only GET and HEAD are allowed\n");
+    const route = routes[url.pathname];
+    if (route === undefined) return textReply(404, `Not found. Available paths: ${Object.keys(routes).join(", ")}\n`);
+    try {
+      return await route(url.searchParams);
+    } catch (error) {
+      logger.warn("Failed to handle HTTP request", { path: url.pathname, error });
+      return textReply(500, `${messageOf(error)}\n`);
+    }
+  }
+
+  return (request, response) => {
+    void dispatch(request).then(({ status, contentType, body }) => {
+      response.writeHead(status, { "content-type": contentType, "cache-control": "no-store", allow: "GET, HEAD" });
+      if (typeof body === "string") response.end(body);
+      else {
+        response.flushHeaders();
+        pipeline(body, response, () => {});
+      }
+    });
+  };
+}
