@@ -281,6 +281,9 @@ importers:
       '@bulrush/base':
         specifier: workspace:*
         version: link:../base
+      '@bulrush/config':
+        specifier: workspace:*
+        version: link:../config
       '@bulrush/ip':
         specifier: workspace:*
         version: link:../ip
@@ -388,6 +391,9 @@ importers:
       '@bulrush/base':
         specifier: workspace:*
         version: link:../base
+      '@bulrush/config':
+        specifier: workspace:*
+        version: link:../config
       '@bulrush/convert':
         specifier: workspace:*
         version: link:../convert

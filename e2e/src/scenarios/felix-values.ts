@@ -1,9 +1,9 @@
-import { FELIX_CONFIG } from "@bulrush/agent";
-import { FELIX_FIELDS, type FelixField } from "@bulrush/model";
-import { required } from "./required.ts";
+import { FELIX_FIELDS, felixResourceProblems, type SettingsTable } from "@bulrush/config";
 
 /** A field of FelixConfiguration with a value that is not the default. */
-export interface FieldValue extends FelixField {
+export interface FieldValue {
+  readonly field: string;
+  readonly parameter: string;
   readonly value: unknown;
 }
 
@@ -27,6 +27,7 @@ const VALUES: Readonly<Record<string, unknown>> = {
   FailsafeOutboundHostPorts: [{ protocol: "UDP", port: 53 }],
   HealthTimeoutOverrides: [{ name: "CalculationGraph", timeout: "45s" }],
   LogActionRateLimit: "100/second",
+  MetadataAddr: "127.0.0.2",
   LogPrefix: "other",
   KubeNodePortRanges: ["30000:31000"],
   PrometheusMetricsHost: "127.0.0.1",
@@ -43,30 +44,21 @@ const VALUES: Readonly<Record<string, unknown>> = {
   RouteTableRanges: [{ min: 10, max: 20 }],
 };
 
-function valueOf({ form, parameter }: FelixField): unknown {
-  if (parameter in VALUES) return VALUES[parameter];
-  const { default: fallback, type } = required(FELIX_CONFIG[parameter as keyof typeof FELIX_CONFIG], parameter);
-  const words = /^one of (.*)$/.exec(type.label)?.[1]?.split(", ");
-  if (words !== undefined) return words.find((word) => word !== fallback);
-  switch (form) {
-    case "boolean":
-      return fallback !== true;
-    case "integer":
-      return typeof fallback === "number" ? fallback + 1 : 7;
-    case "duration":
-    case "duration-ms":
-      return "77s";
-    case "port":
-      return 7;
-    case "ports":
-    case "texts":
-      return ["7"];
-    default:
-      return "7";
-  }
+/** Returns the first candidate that is valid for the field and is not its default. */
+function valueOf(field: string, { type, default: fallback = type.zero as string }: SettingsTable[string]): unknown {
+  const words =
+    (type.field.schema["enum"] as string[] | undefined) ?? /^one of (.*)$/.exec(type.label)?.[1]?.split(", ");
+  const candidates = words ?? [true, false, Number(fallback) + 1, 7, "77s", ["192.0.2.0/24"]];
+  const value = candidates.find(
+    (one) => one !== fallback && felixResourceProblems({ spec: { [field]: one } }).length === 0,
+  );
+  if (value === undefined) throw new Error(`Add a value for ${field} to VALUES`);
+  return value;
 }
 
 /** Every field that is a setting. */
-export const FIELD_VALUES: readonly FieldValue[] = [...FELIX_FIELDS.values()]
-  .filter(({ form }) => form !== "placement")
-  .map((field) => ({ ...field, value: valueOf(field) }));
+export const FIELD_VALUES: readonly FieldValue[] = [...FELIX_FIELDS].map(([field, setting]) => ({
+  field,
+  parameter: setting.name,
+  value: VALUES[setting.name] ?? valueOf(field, setting),
+}));

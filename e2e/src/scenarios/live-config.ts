@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { FELIX_CONFIG, settingChange } from "@bulrush/agent";
+import { FELIX_TABLE } from "@bulrush/config";
 import { CALICO_V3, type Resource } from "@bulrush/model";
 import type { LabSession } from "../harness/lab/session.ts";
 import { writeManifest } from "../harness/lab/write-manifest.ts";
@@ -45,7 +45,7 @@ class AgentLog {
 
   /** The settings that were taken up, with what they say now; by this means. */
   taken(how: "live" | "graph"): Settings {
-    const wanted = how === "live" ? "Settings have changed" : "The graph was made anew";
+    const wanted = how === "live" ? "Reloaded settings" : "Rebuilt the calculation graph";
     const lines = this.#text().slice(this.#from).split("\n").slice(0, -1);
     const taken = lines
       .map((line) => JSON.parse(line) as { readonly msg: string; readonly settings?: Settings })
@@ -71,7 +71,7 @@ function write(...configurations: readonly Resource[]): void {
 /** How a change of a field must be taken up. */
 function kindOf({ parameter }: FieldValue): "none" | "live" | "graph" | "restart" {
   if (IN_ENVIRONMENT.has(parameter)) return "none";
-  const change = settingChange(parameter);
+  const change = FELIX_TABLE[parameter]?.reload ?? "none";
   return change === "process" || change === "dataplane" ? "live" : change;
 }
 
@@ -118,7 +118,7 @@ async function oneByOne(world: World, fields: readonly FieldValue[], progress: (
     write(felixConfiguration("default", [field]));
     await taken(world, [...before, field], field.field);
     before = [field];
-    progress(`${i + 1} of ${fields.length}: ${field.field}: ${settingChange(field.parameter)}`);
+    progress(`${i + 1} of ${fields.length}: ${field.field}: ${kindOf(field)}`);
   }
   for (const log of world.logs) log.forget();
   write();
@@ -188,7 +188,7 @@ export const liveConfig: Scenario = {
       return {
         fields: FIELD_VALUES.length,
         ...groups,
-        settings: Object.keys(FELIX_CONFIG).length,
+        settings: Object.keys(FELIX_TABLE).length,
         leaked: 0,
         longestGapMs,
       };

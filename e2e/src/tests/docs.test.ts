@@ -4,7 +4,7 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { existsSync, globSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
-import { FELIX_CONFIG } from "@bulrush/agent";
+import { FELIX_TABLE } from "@bulrush/config";
 import { DATASTORE_ERROR_CODES } from "@bulrush/datastore";
 import { TYPHA_TABLE } from "@bulrush/typha";
 import { SCENARIOS } from "../scenarios/registry.ts";
@@ -81,7 +81,7 @@ test("every path of this repository is there", () => {
 test("every setting is one", () => {
   const known = new Set([
     ...Object.keys(TYPHA_TABLE).map((name) => `TYPHA_${name.toUpperCase()}`),
-    ...Object.keys(FELIX_CONFIG).map((name) => `FELIX_${name.toUpperCase()}`),
+    ...Object.keys(FELIX_TABLE).map((name) => `FELIX_${name.toUpperCase()}`),
   ]);
   const settings = found(/\b((?:TYPHA|FELIX)_[A-Z0-9]+)\b(?![*_])/g);
   assert.ok(settings.length > 20);
@@ -211,8 +211,8 @@ test("the ports are those of the settings", () => {
     TYPHA_HEALTHPORT: TYPHA_TABLE.HealthPort.default,
     TYPHA_PROMETHEUSMETRICSPORT: TYPHA_TABLE.PrometheusMetricsPort.default,
     TYPHA_ADMINPORT: TYPHA_TABLE.AdminPort.default,
-    FELIX_HEALTHPORT: FELIX_CONFIG.HealthPort.default,
-    FELIX_PROMETHEUSMETRICSPORT: FELIX_CONFIG.PrometheusMetricsPort.default,
+    FELIX_HEALTHPORT: FELIX_TABLE.HealthPort.default,
+    FELIX_PROMETHEUSMETRICSPORT: FELIX_TABLE.PrometheusMetricsPort.default,
   };
   for (const [name, port] of Object.entries(ports))
     assert.match(table, new RegExp(`^\\| ${port} \\|.*\\| ${name} \\|$`, "m"));

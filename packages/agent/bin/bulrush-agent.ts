@@ -2,6 +2,7 @@
 import "../src/thread-pool.ts";
 import { parseArgs } from "node:util";
 import { runCleanup } from "../src/cleanup/cleanup.ts";
+import { DEFAULT_CONFIG_FILE } from "../src/config/local-settings.ts";
 import { runDaemon } from "../src/daemon.ts";
 
 const HELP = `Usage: bulrush-agent [cleanup] [--config-file PATH]
@@ -16,7 +17,7 @@ Commands:
            Stop the agent first and use the same settings. Policy is no longer enforced afterward.
 
 Options:
-  -c, --config-file PATH  The file. Default: /etc/calico/felix.cfg, which may be missing.
+  -c, --config-file PATH  The file. Default: ${DEFAULT_CONFIG_FILE}, which may be missing.
   -h, --help              Show this help.
 
 Exit codes:

@@ -48,7 +48,7 @@ test("policy goes from the source into the kernel, and the ack comes back once i
   assert.deepEqual(kernel.members(), ["10.0.0.2"]);
   assert.ok(kernel.chains("calidb").length > 0);
   assert.deepEqual(rig.acks, [1]);
-  assert.equal(rig.agent.report()?.phase, "in-sync");
+  assert.equal(rig.agent.dataplane?.report()?.phase, "in-sync");
   assert.equal(rig.health.summary().ready, false, "this kernel has no interface for the pod");
 
   await rig.source.onUpdates(contents("10.0.0.3"));

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Policy, Update, WorkloadEndpoint } from "@bulrush/model";
 import type { ToDataplane } from "@bulrush/proto";
+import { tempDirectory } from "@bulrush/testkit";
 import { EXIT_RESTART } from "./agent.ts";
 import { type AgentRig, agentRig, readyFlag, setting, update } from "./testing/agent-rig.ts";
 
@@ -43,7 +44,7 @@ test("the agent starts its dataplane with the settings of all sources, then send
   const rig = agentRig({ FELIX_LOGPREFIX: "env" });
   await rig.source.onStatusUpdated("resync");
   await rig.source.onUpdates([pod("h", "db", "10.0.0.1")]);
-  assert.deepEqual(rig.dataplane.starts, []);
+  assert.equal(rig.dataplane.starts.length, 0);
   await rig.sync([
     readyFlag(),
     pod("other", "web", "10.0.0.2"),
@@ -51,16 +52,10 @@ test("the agent starts its dataplane with the settings of all sources, then send
     setting("LogPrefix", "store"),
     setting("VXLANPort", "1"),
   ]);
-  assert.deepEqual(rig.dataplane.starts, [
-    new Map([
-      ["VXLANPort", "1"],
-      ["LogPrefix", "env"],
-      ["FelixHostname", "h"],
-      ["DatastoreType", ""],
-      ["MTUFile", "none"],
-      ["EndpointStatusPathPrefix", "none"],
-    ]),
-  ]);
+  assert.deepEqual(
+    rig.dataplane.starts.map((config) => [config.VXLANPort, config.LogPrefix, config.FelixHostname]),
+    [[1, "env", "h"]],
+  );
   const sent = names(rig.dataplane.sent);
   assert.ok(!sent.includes("ConfigUpdate"));
   assert.ok(sent.indexOf("IPSetUpdate") < sent.indexOf("ActivePolicyUpdate"));
@@ -105,7 +100,7 @@ test("an invalid update is named, holds the last good one, and changes nothing",
 test("a setting of the process is taken up at once, one without effect by nobody", async () => {
   const told: string[] = [];
   const rig = agentRig({ FELIX_LOGPREFIX: "env" }, undefined, {
-    onSettings: ({ values }) => void told.push(values.LogSeverityScreen),
+    listeners: [{ onSettings: (values) => void told.push(values.LogSeverityScreen) }],
   });
   await rig.sync([readyFlag(), setting("VXLANPort", "1")]);
   for (const change of [
@@ -135,8 +130,8 @@ test("a setting of the dataplane brings another dataplane, which is told everyth
   await rig.source.onUpdates([setting("VXLANPort", "2")]);
   await rig.clock.advance(100);
   assert.deepEqual(
-    rig.dataplane.starts.map((settings) => settings.get("VXLANPort")),
-    ["1", "2"],
+    rig.dataplane.starts.map((settings) => settings.VXLANPort),
+    [1, 2],
   );
   assert.deepEqual(names(rig.dataplane.sent).toSorted(), before.toSorted());
   assert.equal(names(rig.dataplane.sent).at(-1), "InSync");
@@ -160,7 +155,7 @@ test("a setting that cannot be read any more is named once, and changes nothing"
   }
   assert.deepEqual(rig.requests, []);
   const named = rig.logger.records.filter(
-    ({ message, fields }) => message === "Setting" && fields["name"] === "VXLANPort",
+    ({ message, fields }) => message === "Ignoring setting" && fields["name"] === "VXLANPort",
   );
   assert.deepEqual(
     named.map(({ fields }) => /"(\w+)"/.exec(String(fields["message"]))?.[1]),
@@ -192,8 +187,8 @@ test("a pool that brings another encapsulation ends the agent with 129", async (
 test("a datastore that is not ready is waited for at the start, and ends a running agent with 1", async () => {
   const rig = agentRig();
   await rig.sync([readyFlag(false)]);
-  assert.deepEqual(rig.dataplane.starts, []);
-  assert.match(row(rig, "CalculationGraph"), /NOT READY +the datastore says that it is not ready/);
+  assert.equal(rig.dataplane.starts.length, 0);
+  assert.match(row(rig, "CalculationGraph"), /NOT READY +the datastore is not ready/);
   await rig.source.onUpdates([readyFlag()]);
   assert.equal(rig.dataplane.starts.length, 1);
   await rig.clock.advance(100);
@@ -251,7 +246,7 @@ test("a dataplane that cannot start is tried again", async () => {
   const syncing = rig.sync([readyFlag()]);
   await rig.clock.advance(5000);
   assert.ok(rig.dataplane.starts.length >= 2);
-  assert.match(row(rig, "CalculationGraph"), /the dataplane does not start/);
+  assert.match(row(rig, "CalculationGraph"), /the dataplane failed to start/);
   rig.dataplane.startError = undefined;
   await rig.clock.advance(30_000);
   await syncing;
@@ -308,3 +303,32 @@ test("the metrics page has upstream's names", async () => {
   ])
     assert.ok(page.split("\n").includes(line), line);
 });
+
+test("an invalid critical setting keeps a new agent from starting until it is corrected", async () => {
+  const rig = agentRig();
+  await rig.sync([readyFlag(), setting("InterfacePrefix", "eni,veth*")]);
+  assert.equal(rig.dataplane.starts.length, 0);
+  assert.match(row(rig, "CalculationGraph"), /NOT READY +invalid settings: InterfacePrefix of FelixConfiguration/);
+  await rig.source.onUpdates([setting("InterfacePrefix", "eni,veth")]);
+  assert.deepEqual(rig.dataplane.starts[0]?.InterfacePrefix, ["eni", "veth"]);
+});
+
+for (const env of [{}, { FELIX_INTERFACEPREFIX: "eni+" }]) {
+  test(`the last good setting survives a restart with the environment ${JSON.stringify(env)}`, async () => {
+    const stateDirectory = tempDirectory();
+    for (const [prefix, variables] of [
+      ["eni", {}],
+      ["eni,veth*", env],
+      ["eni,veth*", env],
+    ] as const) {
+      const rig = agentRig(variables, undefined, { stateDirectory });
+      await rig.started;
+      await rig.sync([readyFlag(), setting("InterfacePrefix", prefix)]);
+      await rig.agent.stop();
+      assert.deepEqual(
+        rig.dataplane.starts.map((config) => config.InterfacePrefix),
+        [["eni"]],
+      );
+    }
+  });
+}

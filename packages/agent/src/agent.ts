@@ -1,413 +1,335 @@
-import { Backoff, type CancelTimer, type Clock, messageOf, sleep } from "@bulrush/base";
+import { isDeepStrictEqual } from "node:util";
+import { Backoff, type Clock, messageOf, sleep } from "@bulrush/base";
+import { probeGraphConfig, probeSettings } from "@bulrush/calc";
+import { datastoreLayers, type FelixConfig } from "@bulrush/config";
+import { dataplaneConfig, type DataplaneEvents, type FromDataplane } from "@bulrush/dataplane";
 import type { FlowText } from "@bulrush/explain";
-import type {
-  DataplaneEvents,
-  DataplaneHandle,
-  DataplaneStatus,
-  DataplaneWorkerOptions,
-  FromDataplane,
-  HostReport,
-  StagedConnections,
-  TrackedFlow,
-} from "@bulrush/dataplane";
-import { createValidationFilter, type Update } from "@bulrush/model";
-import { protectionReport } from "@bulrush/proto";
-import type { HealthAggregator, LiveLog, Logger, Metrics, Shutdown } from "@bulrush/service";
-import type { LoadedConfig } from "@bulrush/config";
-import { changedSettings, changeTakenBy, withLastGood } from "./config/config-change.ts";
-import { dataplaneTexts, type FelixConfig, loadFelixConfig, type LocalSources } from "./config/felix-config.ts";
-import { encapsulationChanges, layersOf, type StartConfig, startConfig } from "./config/start-config.ts";
-import { healthTimeoutsMs } from "./config/health-timeouts.ts";
-import { CalcDriver, type RunContents, type RunParts } from "./pipeline/calc-driver.ts";
-import { type HostExplanation, LiveDataplane } from "./pipeline/live-dataplane.ts";
+import { createValidationFilter, type SyncerCallbacks, type Update } from "@bulrush/model";
+import { type ConfigUpdate, type Encapsulation, protectionReport } from "@bulrush/proto";
+import type { HealthAggregator, LiveLog, LogFields, Logger, Metrics, Shutdown } from "@bulrush/service";
+import type { EffectiveSettings, SettingsChange } from "./config/effective-settings.ts";
+import { AgentError } from "./errors.ts";
+import { CalcDriver, type CalcDriverEvents, type RunContents, type RunParts } from "./pipeline/calc-driver.ts";
+import { type HostExplanation, LiveDataplane, type StartDataplane } from "./pipeline/live-dataplane.ts";
 import { StartCollector } from "./pipeline/start-collector.ts";
 import { AgentHealth } from "./report/agent-health.ts";
-import { registerAgentMetrics } from "./report/agent-metrics.ts";
+import { type AgentMetrics, registerAgentMetrics } from "./report/agent-metrics.ts";
 import { ProtectionLog } from "./report/protection-log.ts";
-import type { Held, SourceFactory } from "./source/source.ts";
+import { SerialQueue } from "./serial-queue.ts";
+import type { Held, Source, SourceFactory } from "./source/source.ts";
 import type { StateStore } from "./state/state-store.ts";
 import { stateTee } from "./state/state-tee.ts";
 
-/** Upstream's exit code for "start me again with other settings". */
+/** Calico's exit code for a configuration change that needs a new process. */
 export const EXIT_RESTART = 129;
-/** How long a source is waited for where the kernel has rules already, before what was saved is taken. */
+/** How long to wait for the source before using the saved state, if the kernel already has rules. */
 const HELD_GRACE_MS = 10_000;
 
-/** What the agent has of its process. What is handed in stays the caller's, but for `state`. */
+/** The agent stops the source and dataplanes that it creates, and closes `state`. The caller owns the rest. */
 export interface AgentOptions {
-  /** The local settings: those that the datastore may add to come later. */
-  readonly config: FelixConfig;
-  /** Where they came from; read again when the datastore's settings are known. */
-  readonly local: LocalSources;
-  /** Called once, at the start. The agent stops what it gives. */
+  readonly settings: EffectiveSettings;
   readonly source: SourceFactory;
-  /**
-   * Called when the settings of the datastore are known, after a failure again, and anew for settings that it has to take
-   * up. The agent stops what it gives.
-   */
-  readonly startDataplane: (options: DataplaneWorkerOptions, events: DataplaneEvents) => Promise<DataplaneHandle>;
+  /** Called once the datastore's settings are known, and again when they change. Failures are retried. */
+  readonly startDataplane: StartDataplane;
   readonly clock: Clock;
-  /** Numbers in [0, 1), for jitter. */
+  /** Returns numbers in [0, 1), for jitter. */
   readonly random: () => number;
   readonly logger: Logger;
-  /** What the log counts. */
+  /** Counters of the log, for metrics. */
   readonly log?: Pick<LiveLog, "dropped" | "errors">;
   readonly health: HealthAggregator;
   readonly metrics: Metrics;
-  /**
-   * Asked with {@link EXIT_RESTART} where settings call for a new start, and with 1 where the dataplane ended or the
-   * datastore is not ready.
-   */
+  /** Receives {@link EXIT_RESTART}, or exit code 1 if the dataplane fails or the datastore stops being ready. */
   readonly shutdown: Pick<Shutdown, "request" | "signal">;
-  /** Where what is held is saved, and found at the next start. Absent: nowhere. The agent closes it. */
+  /** Persists the graph's input. Without it, a change that needs a new graph restarts the process. */
   readonly state?: StateStore | undefined;
-  /** Whether the kernel has rules of ours, from before this start. Default: never asked, as if it had. */
+  /** Returns whether the kernel has rules from a previous run. Assumed true when absent. */
   readonly hasRules?: () => boolean;
-  /** The process's own part of the settings: called at the first in-sync, and whenever they change. */
-  readonly onSettings?: (loaded: LoadedConfig<FelixConfig>) => void;
-  /** Hear what the graph hears, after the first in-sync everything at once. */
   readonly listeners?: readonly AgentListener[];
 }
 
-/** Parts of the process beside the graph. */
+/** A component that follows the pipeline. Callbacks are synchronous and must not throw. */
 export interface AgentListener {
+  /** Receives the source's updates, beginning with the full contents each time a graph is built. */
   onUpdates?(updates: readonly Update[]): void;
-  /** Everything was told once. */
+  /** Called after the full contents were delivered. */
   onInSync?(): void;
-  /** The settings in force, at the first in-sync and whenever they change. */
+  /** Receives the effective settings before the first update and after each change. */
   onSettings?(values: FelixConfig): void;
-  /** What the dataplane says of endpoints, and that it is in sync. */
   onDataplane?(message: FromDataplane): void;
 }
 
-/** One host's agent: source, graph, dataplane and what reports on them. Started once, stopped once, by its owner. */
-export interface Agent {
-  /** Resolves when what was saved is read and the source was started. */
-  start(): Promise<void>;
-  /** The kernel stays as it is. */
-  stop(): Promise<void>;
-  /** What this host guards; undefined before the dataplane was started. */
-  report(): HostReport | undefined;
-  /** Judges a flow by what this host was told; undefined before the dataplane was started. */
-  explain(flow: FlowText): HostExplanation | undefined;
-  /** What staged policies would change of these connections; undefined before the dataplane was started. */
-  staged(tracked: Iterable<TrackedFlow>): Promise<StagedConnections> | undefined;
-}
+type AgentState =
+  /** The kernel has not been touched. `reason` appears in the readiness report. */
+  | { readonly phase: "waiting"; readonly reason: string }
+  /** The current graph was built for `encapsulation`. */
+  | { readonly phase: "running"; readonly dataplane: LiveDataplane; readonly encapsulation: Encapsulation };
 
 /**
- * Puts the host agent together.
+ * The pipeline of one host. It is started once and stopped once.
  *
  * ```
- *  Typha ── sync client (dedupe) ─┐
- *                                 ├─> source ─> CalcDriver: collect until in-sync
- *  datastore ── own syncer ───────┘                 │
- *                                                   v  settings of environment, file and datastore; pools
- *                                              startConfig ──> startDataplane (worker thread) ─────────┐
- *                                                   │                                                 │
- *                                                   v                                                 v
- *                                         validation filter ─> CalcGraph ── messages, marks ──> dataplane ─> kernel
- *                                                                                                 │
- *                                  source.ack <────────── sequence applied to the kernel ─────────┘
+ *     ┌──────────────────────── ack: sequence applied to the kernel ─────────────────────────┐
+ *     v                                                                                      │
+ *  Source ─> CalcDriver ─> validation filter ─> state tee ─> CalcGraph ─> LiveDataplane ─> worker ─> kernel
+ *                ^                                  │            │             ^
+ *                └─ restore, rebuild ─ StateStore <─┘            │ConfigUpdate │typed values
+ *                                                                v             │
+ *                                       environment, file ─> EffectiveSettings ┘
  * ```
  *
- * The loss of the source changes nothing; the dataplane goes on with what it has. A start takes what an earlier one saved
- * (StateStore): at once where the kernel has no rules, else when no source is there for a while.
- *
- * Other settings are taken up while it runs (`changeTakenBy`). Where that needs another process, or another graph and
- * nothing is saved to feed it with, the process ends with {@link EXIT_RESTART} instead.
+ * The agent waits until the source is in sync or the saved state is due, the datastore is ready, and every critical
+ * setting has a good value. From then on it is running; losing the source leaves the dataplane as it is.
  */
-export function createAgent(options: AgentOptions): Agent {
-  const { config, clock, listeners = [], logger, shutdown } = options;
-  let start: StartConfig | undefined;
-  let dataplane: LiveDataplane | undefined;
-  let dataplaneStatus: DataplaneStatus | undefined;
-  let waitingFor = "waiting for the datastore to be in sync";
-  /** Since when what is enforced is what was saved: Unix ms; undefined once a source was in sync. */
-  let heldAtMs: number | undefined;
-  let cancelGrace: CancelTimer = () => {};
+export class Agent {
+  readonly #options: AgentOptions;
+  readonly #listeners: readonly AgentListener[];
+  readonly #metrics: AgentMetrics;
+  readonly #driver: CalcDriver;
+  readonly #source: Source;
+  readonly #health: AgentHealth;
+  readonly #protectionLog: ProtectionLog;
+  readonly #reloads = new SerialQueue();
+  #state: AgentState = { phase: "waiting", reason: "waiting for the datastore to be in sync" };
+  /** Set from the restoration of the saved state until the source is in sync. */
+  #restored: { readonly savedAt: Date; readonly cancelGrace?: () => void } | undefined;
 
-  const metrics = registerAgentMetrics(options.metrics, config.FelixHostname, {
-    dataplane: () => dataplaneStatus?.counters,
-    problems: () => dataplaneStatus?.protection.problems ?? [],
-    graph: () => driver.stats,
-    local: () => dataplane?.sizes(),
-    state: () => options.state?.report(),
-    connected: () => source.report().connected,
-    logErrors: () => options.log?.errors ?? 0,
-    logDropped: () => options.log?.dropped ?? 0,
-  });
-
-  const driver = new CalcDriver({
-    hostname: config.FelixHostname,
-    clock,
-    begin: (contents) => begin(contents),
-    events: {
-      onProcessed(updates, tookMs) {
-        metrics.onProcessed(updates, tookMs);
-        for (const listener of listeners) listener.onUpdates?.(updates);
-      },
-      onFlushed: (messages) => metrics.onFlushed(messages),
-      onStatus(status) {
-        metrics.onStatus(status);
-        if (status === "in-sync") heldAtMs = undefined;
-        logger.info("Datastore status", { status });
-        health.onGraphChange();
-      },
-      onRunning() {
-        completeSaving();
-        for (const listener of listeners) listener.onInSync?.();
-        health.onGraphChange();
-      },
-      onConfig(message) {
-        if (start !== undefined) void inTurn(() => takeUp(loadFelixConfig(options.local, layersOf(message))));
-      },
-      onEncapsulation(message) {
-        if (start === undefined) return;
-        const fields = encapsulationChanges(start.encapsulation, message);
-        if (fields.length > 0) void inTurn(() => rebuild("encapsulation changed", { fields }));
-      },
-      onDatastoreNotReady() {
-        logger.warn("The datastore says that it is not ready any more");
-        shutdown.request({ reason: "datastore not ready", exitCode: 1 });
-      },
-    },
-  });
-  const source = options.source(driver);
-  const health = new AgentHealth({
-    health: options.health,
-    clock,
-    graph() {
-      const { detail } = source.report();
-      const ready = driver.running && driver.status === "in-sync";
-      if (driver.running && heldAtMs !== undefined) {
-        const since = new Date(heldAtMs).toISOString();
-        return { ready: false, detail: `enforcing what was saved at ${since}, ${detail}` };
-      }
-      if (driver.running) return { ready, detail: `${driver.status}, ${detail}` };
-      return { ready, detail: `${waitingFor}, ${driver.collected} keys so far, ${detail}` };
-    },
-  });
-
-  let completeSaving = (): void => {};
-
-  /** What is wrong with the settings, each once for as long as it is so. */
-  let said: ReadonlySet<string> = new Set();
-  const saySettings = ({ warnings, errors }: StartConfig["loaded"]): void => {
-    for (const warning of warnings) if (!said.has(warning.message)) logger.warn("Setting", { ...warning });
-    // Errors of the local settings have kept the process from coming this far. One of the datastore must not keep a host
-    // without policy: the default stands in for it.
-    for (const error of errors) if (!said.has(error.message)) logger.error("Setting", { ...error });
-    said = new Set([...warnings, ...errors].map(({ message }) => message));
-  };
-
-  const begin = async ({ updates, isAsHeld }: RunContents): Promise<RunParts | undefined> => {
-    const next = startConfig(updates, config.FelixHostname, options.local);
-    if (next === undefined) {
-      waitingFor = "the datastore says that it is not ready";
-      logger.warn("The datastore says that it is not ready: waiting");
-      health.onGraphChange();
-      return undefined;
-    }
-    const loaded = start === undefined ? next.loaded : withLastGood(start.loaded, next.loaded);
-    const settings = start === undefined ? [] : changedSettings(start.loaded, loaded);
-    if (settings.some((name) => changeTakenBy(name) === "restart")) {
-      // Another graph is made for another reason, and what is saved has this change already.
-      restart("config changed", { settings: described(loaded, settings) });
-      return undefined;
-    }
-    start = { ...next, loaded, texts: dataplaneTexts(loaded) };
-    saySettings(loaded);
-    tellSettings(loaded);
-    waitingFor = "starting the dataplane";
-    const handle = await dataplaneWith(start.texts);
-    if (handle === undefined) return undefined;
-    dataplane = handle;
-    health.watch(handle);
-    const { graph } = start;
-    if (options.state === undefined)
-      return { graph, dataplane: handle, filter: (graphInput) => validated(graphInput, loaded.values) };
-    const tee = stateTee(options.state, isAsHeld);
-    completeSaving = () => tee.complete();
-    return {
-      graph,
-      dataplane: handle,
-      filter: (graphInput) => validated(tee.wrap(graphInput), loaded.values),
-      whenFed: () => tee.whenSaved(),
-    };
-  };
-
-  /** Settings as they were read now: whatever differs from those in force is taken up. */
-  const takeUp = async (read: LoadedConfig<FelixConfig>): Promise<void> => {
-    if (start === undefined || shutdown.signal.aborted) return;
-    saySettings(read);
-    const loaded = withLastGood(start.loaded, read);
-    const settings = changedSettings(start.loaded, loaded);
-    if (settings.length === 0) return;
-    const by = new Set(settings.map(changeTakenBy));
-    if (by.has("restart")) {
-      restart("config changed", { settings: described(loaded, settings) });
-      return;
-    }
-    if (by.has("graph")) {
-      await rebuild("config changed", { settings: described(loaded, settings) });
-      return;
-    }
-    start = { ...start, loaded, texts: dataplaneTexts(loaded) };
-    tellSettings(loaded);
-    if (by.has("dataplane")) await reconfigure(start.texts);
-    logger.info("Settings have changed", { settings: described(loaded, settings) });
-  };
-
-  const reconfigure = async (texts: ReadonlyMap<string, string>): Promise<void> => {
-    const next = dataplane;
-    if (next === undefined) return;
-    await untilDone("Cannot start a dataplane with other settings, will try again", () =>
-      next.reconfigure(withHostname(texts)),
-    );
-  };
-
-  /** Another graph and dataplane, with the settings of now, out of what is saved; the end of the process without that. */
-  const rebuild = async (reason: string, facts: Readonly<Record<string, unknown>>): Promise<void> => {
-    const { state } = options;
-    if (shutdown.signal.aborted) return;
-    const done =
-      state !== undefined && state.report().saving && (await driver.rebuild((take) => state.readAgain(take)));
-    if (shutdown.signal.aborted) return;
-    if (done) logger.info("The graph was made anew", { reason, ...facts });
-    else restart(reason, facts);
-  };
-
-  const restart = (reason: string, facts: Readonly<Record<string, unknown>>): void => {
-    logger.info("Restart needed", { reason, ...facts });
-    shutdown.request({ reason, exitCode: EXIT_RESTART });
-  };
-
-  const tellSettings = (loaded: LoadedConfig<FelixConfig>): void => {
-    options.health.overrideTimeouts(healthTimeoutsMs(loaded.values));
-    options.onSettings?.(loaded);
-    for (const listener of listeners) listener.onSettings?.(loaded.values);
-  };
-
-  /** Changes of settings, one after the other. */
-  let turn: Promise<void> = Promise.resolve();
-  const inTurn = (work: () => Promise<void>): Promise<void> => {
-    turn = turn.then(work).catch((error: unknown) => logger.error("Take up settings", { error: messageOf(error) }));
-    return turn;
-  };
-
-  const withHostname = (texts: ReadonlyMap<string, string>): ReadonlyMap<string, string> =>
-    new Map([...texts, ["FelixHostname", config.FelixHostname], ["DatastoreType", config.DatastoreType]]);
-
-  /** Tries until it starts; undefined when the agent is stopped before. */
-  const dataplaneWith = (texts: ReadonlyMap<string, string>): Promise<LiveDataplane | undefined> =>
-    untilDone("Cannot start the dataplane, will try again", async () => {
-      if (dataplane === undefined)
-        return LiveDataplane.start(
-          (settings, events) => options.startDataplane({ settings }, events),
-          withHostname(texts),
-          dataplaneEvents,
-        );
-      await dataplane.renew(withHostname(texts));
-      return dataplane;
+  constructor(options: AgentOptions) {
+    const { clock, health, log, logger } = options;
+    const hostname = options.settings.current.values.FelixHostname;
+    this.#options = options;
+    this.#listeners = options.listeners ?? [];
+    this.#metrics = registerAgentMetrics(options.metrics, hostname, {
+      dataplane: () => this.#health.dataplaneStatus?.counters,
+      problems: () => this.#health.dataplaneStatus?.protection.problems ?? [],
+      graph: () => this.#driver.stats,
+      local: () => this.dataplane?.sizes(),
+      state: () => options.state?.report(),
+      connected: () => this.#source.report().connected,
+      logErrors: () => log?.errors ?? 0,
+      logDropped: () => log?.dropped ?? 0,
     });
+    this.#driver = new CalcDriver({ hostname, clock, begin: (run) => this.#begin(run), events: this.#graphEvents() });
+    this.#source = options.source(this.#driver);
+    this.#health = new AgentHealth({ health, clock, graph: () => this.#readiness() });
+    this.#protectionLog = new ProtectionLog(logger.child({ part: "dataplane" }), clock);
+  }
 
-  const untilDone = async <T>(failure: string, work: () => Promise<T>): Promise<T | undefined> => {
-    const backoff = new Backoff({ initialMs: 1000, maxMs: 30_000 }, options.random);
-    while (!shutdown.signal.aborted) {
-      try {
-        return await work();
-      } catch (error) {
-        logger.error(failure, { error });
-        waitingFor = "the dataplane does not start";
-        health.onGraphChange();
-      }
-      await sleep(clock, backoff.nextMs(), shutdown.signal).catch(() => {});
-    }
-    return undefined;
-  };
+  /** Undefined while the agent is waiting. */
+  get dataplane(): LiveDataplane | undefined {
+    return this.#state.phase === "running" ? this.#state.dataplane : undefined;
+  }
 
-  const dataplaneLogger = logger.child({ part: "dataplane" });
-  const protectionLog = new ProtectionLog(dataplaneLogger, clock);
-  const dataplaneEvents: DataplaneEvents = {
-    onStatus(status) {
-      if (status.phase !== dataplaneStatus?.phase)
-        dataplaneLogger.info("Dataplane", { phase: status.phase, reason: status.reason });
-      dataplaneStatus = status;
-      // Sources have no disconnect event. The dataplane sends a status twice a second while it depends on this.
-      dataplane?.setInputStale(!source.report().connected || driver.status !== "in-sync");
-      health.onDataplaneStatus(status);
-      protectionLog.update(status.protection.problems);
-      source.reportProtection?.(protectionReport(status.protection));
-    },
-    onApplied: (sequence) => source.ack(sequence),
-    onMessage(message) {
-      for (const listener of listeners) listener.onDataplane?.(message);
-      if (message.msg === "DataplaneInSync") dataplaneLogger.info("The kernel has the whole policy");
-    },
-    onLog: (level, message, fields) => dataplaneLogger[level](message, fields),
-    onFatal(error) {
-      dataplaneLogger.fatal("The dataplane has ended", { error });
-      shutdown.request({ reason: "dataplane ended", exitCode: 1 });
-    },
-  };
+  /** Evaluates a flow against this host's policy. Returns undefined while the agent is waiting. */
+  explain(flow: FlowText): HostExplanation | undefined {
+    return this.dataplane?.explain(flow, (id) => this.#driver.describeIpSet(id));
+  }
 
-  const validated = (next: CalcDriverInput, values: FelixConfig): CalcDriverInput =>
-    createValidationFilter(
-      next,
-      (update, issues, outcome) => {
-        metrics.onInvalid();
-        logger.warn("Invalid update", { path: update.path, issues, outcome });
-      },
-      { workloadSourceSpoofing: values.WorkloadSourceSpoofing === "Any" ? "Any" : "Disabled" },
-    );
+  /** Resolves when the saved state is restored and the source is starting. */
+  async start(): Promise<void> {
+    void this.#source.start(await this.#restore());
+  }
 
-  /** What an earlier start saved, if it is of use. */
-  const restore = async (): Promise<Held | undefined> => {
-    const { state } = options;
+  /** Leaves the kernel's rules in place. */
+  async stop(): Promise<void> {
+    this.#restored?.cancelGrace?.();
+    this.#driver.stop();
+    await this.#source.stop();
+    await this.dataplane?.stop();
+    await this.#options.state?.close();
+    await this.#options.settings.flush();
+    this.#protectionLog.stop();
+    this.#health.stop();
+  }
+
+  async #restore(): Promise<Held | undefined> {
+    const { clock, hasRules, logger, state } = this.#options;
     const collector = new StartCollector();
     const found = await state?.read((updates) => collector.add(updates));
-    if (state === undefined || found === undefined) return undefined;
-    const held = { updates: [...collector.values()], atMs: found.atMs };
-    await state.resume();
-    driver.hold(held.updates);
-    heldAtMs = held.atMs;
-    return held;
-  };
+    if (found === undefined) return undefined;
+    await state?.resume();
+    const updates = [...collector.values()];
+    this.#driver.hold(updates);
+    const savedAt = new Date(found.atMs);
+    const isCold = hasRules?.() === false;
+    logger.info("Restored saved state", { savedAt, keys: updates.length, isCold });
+    this.#restored = { savedAt, ...(!isCold && { cancelGrace: clock.after(HELD_GRACE_MS, this.#useSavedState) }) };
+    if (isCold) this.#useSavedState();
+    return { updates, atMs: found.atMs };
+  }
 
-  return {
-    async start() {
-      const held = await restore();
-      if (held !== undefined) {
-        const isCold = options.hasRules?.() === false;
-        logger.info("There is a saved state", { savedAt: new Date(held.atMs), keys: held.updates.length, isCold });
-        if (isCold) void driver.beginFromHeld();
-        else cancelGrace = clock.after(HELD_GRACE_MS, () => void driver.beginFromHeld());
+  readonly #useSavedState = (): void => void this.#driver.beginFromHeld();
+
+  /** Prepares the settings and the dataplane for a new graph. Returns undefined if the graph cannot start yet. */
+  async #begin({ updates, isAsHeld }: RunContents): Promise<RunParts | undefined> {
+    const { logger, settings, startDataplane, state } = this.#options;
+    const probe = probeSettings(updates, settings.current.values.FelixHostname);
+    if (!probe.isReady) {
+      logger.warn("Waiting for the datastore to become ready");
+      return this.#wait("the datastore is not ready");
+    }
+    const change = settings.propose(probe.layers);
+    const { errors, values } = change.loaded;
+    // A running agent has a last good value for every setting that it reloads.
+    if (this.#state.phase === "waiting" && errors.length > 0)
+      return this.#wait(`invalid settings: ${errors.map(({ message }) => message).join("; ")}`);
+    if (change.reload.has("restart")) return this.#restart("config changed", { settings: change.changed });
+    this.#commit(change);
+
+    this.#wait("starting the dataplane");
+    const config = dataplaneConfig(values);
+    const dataplane = await this.#retryDataplane(async () => {
+      await this.dataplane?.renew(config);
+      return this.dataplane ?? LiveDataplane.start(startDataplane, config, this.#dataplaneEvents());
+    });
+    if (dataplane === undefined) return undefined;
+    const { graph, encapsulation } = probeGraphConfig(probe, values);
+    this.#state = { phase: "running", dataplane, encapsulation };
+    this.#health.watch(dataplane);
+    const tee = state && stateTee(state, isAsHeld);
+    return { graph, dataplane, tee, filter: (input) => this.#validationFilter(input, values) };
+  }
+
+  async #onConfig(message: ConfigUpdate): Promise<void> {
+    const change = this.#options.settings.propose(datastoreLayers(message.source_to_raw_config));
+    const fields = { settings: change.changed };
+    if (change.reload.has("restart")) this.#restart("config changed", fields);
+    else if (change.reload.has("graph")) await this.#rebuild("config changed", fields);
+    else if (change.reload.size > 0) {
+      this.#commit(change);
+      if (change.reload.has("dataplane"))
+        await this.#retryDataplane(async () => this.dataplane?.reconfigure(dataplaneConfig(change.loaded.values)));
+      this.#options.logger.info("Reloaded settings", fields);
+    }
+  }
+
+  async #onEncapsulation(encapsulation: Encapsulation): Promise<void> {
+    if (this.#state.phase === "running" && !isDeepStrictEqual(this.#state.encapsulation, encapsulation))
+      await this.#rebuild("encapsulation changed", { encapsulation });
+  }
+
+  #queueReload(reload: () => Promise<void>): void {
+    const { logger, shutdown } = this.#options;
+    this.#reloads
+      .run(async () => (shutdown.signal.aborted ? undefined : reload()))
+      .catch((error: unknown) => logger.error("Failed to reload configuration", { error }));
+  }
+
+  #commit({ loaded }: SettingsChange): void {
+    this.#options.settings.commit(loaded);
+    for (const listener of [this.#health, ...this.#listeners]) listener.onSettings?.(loaded.values);
+  }
+
+  /** Replaces the graph and the dataplane from the saved state, or restarts the process if there is none. */
+  async #rebuild(reason: string, fields: LogFields): Promise<void> {
+    const { logger, shutdown, state } = this.#options;
+    const isRebuilt = state?.report().saving && (await this.#driver.rebuild((take) => state.readAgain(take)));
+    if (shutdown.signal.aborted) return;
+    if (isRebuilt) logger.info("Rebuilt the calculation graph", { reason, ...fields });
+    else this.#restart(reason, fields);
+  }
+
+  #restart(reason: string, fields: LogFields): undefined {
+    this.#options.logger.info("Restart needed", { reason, ...fields });
+    this.#options.shutdown.request({ reason, exitCode: EXIT_RESTART });
+  }
+
+  #wait(reason: string): undefined {
+    if (this.#state.phase === "waiting") this.#state = { phase: "waiting", reason };
+    this.#health.onGraphChange();
+  }
+
+  /** Retries with backoff. Returns undefined on shutdown. */
+  async #retryDataplane<T>(start: () => Promise<T>): Promise<T | undefined> {
+    const { clock, logger, random, shutdown } = this.#options;
+    const backoff = new Backoff({ initialMs: 1000, maxMs: 30_000 }, random);
+    while (!shutdown.signal.aborted) {
+      const retryInMs = backoff.nextMs();
+      try {
+        return await start();
+      } catch (cause) {
+        const error = new AgentError("AGENT_DATAPLANE_START", messageOf(cause), { cause });
+        logger.error("Failed to start the dataplane", { error, retryInMs });
+        this.#wait("the dataplane failed to start");
       }
-      void source.start(held);
-    },
-    async stop() {
-      cancelGrace();
-      driver.stop();
-      await source.stop();
-      await dataplane?.stop();
-      await options.state?.close();
-      protectionLog.stop();
-      health.stop();
-    },
-    report: () => dataplane?.report(),
-    staged: (tracked) => dataplane?.staged(tracked),
-    explain: (flow) => dataplane?.explain(flow, (id) => driver.describeIpSet(id)),
-  };
-}
+      await sleep(clock, retryInMs, shutdown.signal).catch(() => {});
+    }
+    return undefined;
+  }
 
-/** What these settings say, and where. */
-function described({ origins }: LoadedConfig<FelixConfig>, names: readonly string[]): Readonly<Record<string, string>> {
-  return Object.fromEntries(
-    names.map((name) => {
-      const origin = origins.get(name);
-      return [name, origin === undefined ? "(default)" : `${origin.text} (${origin.source})`];
-    }),
-  );
-}
+  #readiness(): { ready: boolean; detail: string } {
+    const { collected, running, status } = this.#driver;
+    const { detail } = this.#source.report();
+    if (this.#state.phase === "waiting")
+      return { ready: false, detail: `${this.#state.reason}, ${collected} keys so far, ${detail}` };
+    if (!running) return { ready: false, detail: `calculating policy, ${detail}` };
+    if (this.#restored === undefined) return { ready: status === "in-sync", detail: `${status}, ${detail}` };
+    return { ready: false, detail: `enforcing the state saved at ${this.#restored.savedAt.toISOString()}, ${detail}` };
+  }
 
-type CalcDriverInput = Parameters<RunParts["filter"]>[0];
+  #validationFilter(next: SyncerCallbacks, values: FelixConfig): SyncerCallbacks {
+    return createValidationFilter(
+      next,
+      (update, issues, outcome) => {
+        this.#metrics.onInvalid();
+        this.#options.logger.warn("Invalid update", { path: update.path, issues, outcome });
+      },
+      { workloadSourceSpoofing: values.WorkloadSourceSpoofing },
+    );
+  }
+
+  #graphEvents(): CalcDriverEvents {
+    const { logger, shutdown } = this.#options;
+    return {
+      onProcessed: (updates, tookMs) => {
+        this.#metrics.onProcessed(updates, tookMs);
+        for (const listener of this.#listeners) listener.onUpdates?.(updates);
+      },
+      onFlushed: (messages) => this.#metrics.onFlushed(messages),
+      onStatus: (status) => {
+        this.#metrics.onStatus(status);
+        if (status === "in-sync") {
+          this.#restored?.cancelGrace?.();
+          this.#restored = undefined;
+        }
+        logger.info("Datastore status", { status });
+        this.#health.onGraphChange();
+      },
+      onRunning: () => {
+        for (const listener of this.#listeners) listener.onInSync?.();
+        this.#health.onGraphChange();
+      },
+      onConfig: (message) => this.#queueReload(() => this.#onConfig(message)),
+      onEncapsulation: (message) => this.#queueReload(() => this.#onEncapsulation(message)),
+      onDatastoreNotReady: () => {
+        logger.warn("The datastore is no longer ready");
+        shutdown.request({ reason: "datastore not ready", exitCode: 1 });
+      },
+    };
+  }
+
+  #dataplaneEvents(): DataplaneEvents {
+    const logger = this.#options.logger.child({ part: "dataplane" });
+    return {
+      onStatus: (status) => {
+        const { phase, reason, protection } = status;
+        if (phase !== this.#health.dataplaneStatus?.phase) logger.info("Dataplane", { phase, reason });
+        // Sources have no disconnect event. The dataplane sends a status twice a second while it depends on this.
+        this.dataplane?.setInputStale(!this.#source.report().connected || this.#driver.status !== "in-sync");
+        this.#health.onDataplaneStatus(status);
+        this.#protectionLog.update(protection.problems);
+        this.#source.reportProtection?.(protectionReport(protection));
+      },
+      onApplied: (sequence) => this.#source.ack(sequence),
+      onMessage: (message) => {
+        for (const listener of this.#listeners) listener.onDataplane?.(message);
+        if (message.msg === "DataplaneInSync") logger.info("The kernel has the whole policy");
+      },
+      onLog: (level, message, fields) => logger[level](message, fields),
+      onFatal: (error) => {
+        logger.fatal("The dataplane failed", { error });
+        this.#options.shutdown.request({ reason: "dataplane ended", exitCode: 1 });
+      },
+    };
+  }
+}

@@ -74,7 +74,7 @@ test("the daemon says in words why it is not ready, does not end without a Typha
   const [ready, table] = await get(port, "/readiness");
   assert.deepEqual([live, ready], [200, 503]);
   assert.match(table, /CalculationGraph .* NOT READY +waiting for the datastore to be in sync/);
-  const warning = await daemon.line("Setting");
+  const warning = await daemon.line("Ignoring setting");
   assert.match(String(warning["message"]), /FELIX_HEALTH_PROT: unknown setting, ignored; did you mean HealthPort\?/);
   daemon.kill("SIGTERM");
   assert.equal(await daemon.exit, 0);

@@ -20,16 +20,15 @@ import {
   settle,
   startMetrics,
   switchableLogger,
-  type TriedSettings,
   waitForSlowAddresses,
 } from "@bulrush/service";
-import { readSettingsFile } from "@bulrush/config/node";
-import type { LoadedConfig } from "@bulrush/config";
+import { type FelixConfig } from "@bulrush/config";
 import { serveAdminSocket } from "./admin/admin-socket.ts";
 import { FlowRing } from "./admin/flow-ring.ts";
-import { type Agent, type AgentListener, createAgent } from "./agent.ts";
+import { Agent, type AgentListener } from "./agent.ts";
 import { markAgentRunning } from "./cleanup/running-agent.ts";
-import { DEFAULT_CONFIG_FILE, type FelixConfig, loadFelixConfig, type LocalSources } from "./config/felix-config.ts";
+import { EffectiveSettings } from "./config/effective-settings.ts";
+import { type ProcessOptions, readLocalSettings } from "./config/local-settings.ts";
 import { collectAfterStart } from "./heap/collect-after-start.ts";
 import { CniController } from "./network/cni-controller.ts";
 import { registerRuleMetrics } from "./report/rule-metrics.ts";
@@ -46,13 +45,6 @@ const STOP_TIMEOUT_MS = 10_000;
 /** With 250,000 endpoints a start takes 90 MB less at its highest, for a twelfth more CPU; at rest it costs nothing. */
 const HEAP_GROWTH_PERCENT = 40;
 
-/** Where local settings come from. */
-export interface DaemonOptions {
-  readonly env: Readonly<Record<string, string | undefined>>;
-  /** Default /etc/calico/felix.cfg; it may be missing. */
-  readonly configFile?: string | undefined;
-}
-
 /**
  * The life of the agent's process; resolves with its exit code: 0 after a signal, 129 for "start me again", 1 when the
  * dataplane ended. Bad settings never end it: it says what is wrong (in the log and in its readiness) and reads them
@@ -61,7 +53,7 @@ export interface DaemonOptions {
  * Order: log, health, settings, metrics, source, graph, dataplane; and back. Health comes first, so that a probe gets
  * words instead of a closed port.
  */
-export async function runDaemon(options: DaemonOptions): Promise<number> {
+export async function runDaemon(options: ProcessOptions): Promise<number> {
   growHeapBy(HEAP_GROWTH_PERCENT);
   waitForSlowAddresses();
   const clock = systemClock({ keepAlive: true });
@@ -82,7 +74,7 @@ export async function runDaemon(options: DaemonOptions): Promise<number> {
     clock,
     logger: early,
     signal: shutdown.signal,
-    read: () => readSettings(options),
+    read: () => readLocalSettings(options),
     // The log last: nothing closes it when something after it fails.
     make: ({ loaded }) => ({
       source: chooseSource({ config: loaded.values, env: options.env, clock, random: Math.random, logger: early }),
@@ -96,32 +88,35 @@ export async function runDaemon(options: DaemonOptions): Promise<number> {
   });
   if (settled === undefined) return shutdown.done;
 
-  const { loaded, local } = settled.settings;
+  const { loaded } = settled.settings;
   const { source } = settled.made;
   const logger = early;
   const config = loaded.values;
   const log = liveLog(PROGRAM, early, { log: settled.made.logger, loaded });
   // Also where the process ends in another way than it should.
   process.once("exit", () => log.flush());
-  for (const warning of loaded.warnings) logger.warn("Setting", { ...warning });
-  const settings = Object.fromEntries(
+  const settings = new EffectiveSettings(settled.settings, logger);
+  const explicit = Object.fromEntries(
     [...loaded.origins].map(([name, { source: from, text }]) => [name, `${text} (${from})`]),
   );
-  logger.info("Starting", { hostname: config.FelixHostname, settings });
+  logger.info("Starting", { hostname: config.FelixHostname, settings: explicit });
 
   const started = startMetrics(config, { clock, logger });
   shutdown.onStop("metrics server", () => started.close());
   shutdown.onStop("rule counters", registerRuleMetrics(started.metrics, logger));
-  let inForce = config;
   const { metrics } = started;
-  registerWireguardMetrics({ metrics, logger, settings: () => inForce, readDevices: readWireguardDevices });
+  registerWireguardMetrics({
+    metrics,
+    logger,
+    settings: () => settings.current.values,
+    readDevices: readWireguardDevices,
+  });
   const state =
     config.StateDir === ""
       ? undefined
       : new StateStore({ directory: config.StateDir, hostname: config.FelixHostname, clock, logger });
   const flows = new FlowRing();
   let dataplane: InspectableDataplane | undefined;
-  let logsFlows = false;
   const running: { agent?: Agent } = {};
   if (config.AdminSocketPath !== "")
     shutdown.onStop(
@@ -131,10 +126,10 @@ export async function runDaemon(options: DaemonOptions): Promise<number> {
         clock,
         logger,
         inspect: () => dataplane?.inspect(),
-        report: () => running.agent?.report(),
+        report: () => running.agent?.dataplane?.report(),
         explain: (flow) => running.agent?.explain(flow),
-        staged: () => running.agent?.staged(readTrackedFlows()),
-        flows: () => (logsFlows ? flows : undefined),
+        staged: () => running.agent?.dataplane?.staged(readTrackedFlows()),
+        flows: () => (settings.current.values.FlowLogsLocalReporter === "Enabled" ? flows : undefined),
       }),
     );
   const reporter = new StatusReporter({
@@ -147,6 +142,13 @@ export async function runDaemon(options: DaemonOptions): Promise<number> {
   });
   shutdown.onStop("status reports", () => reporter.stop());
   const listeners: AgentListener[] = [
+    {
+      onSettings(values) {
+        log.update(settings.current);
+        started.update(values);
+        healthServer.update(healthSettings(values));
+      },
+    },
     { onSettings: (now) => reporter.update(now), onDataplane: (message) => reporter.onDataplane(message) },
     collectAfterStart(clock, collectGarbage),
   ];
@@ -173,13 +175,14 @@ export async function runDaemon(options: DaemonOptions): Promise<number> {
     shutdown.onStop("CNI controller", () => cni.stop());
     listeners.push(cni);
   }
-  const agent = createAgent({
-    config,
-    local,
+  const agent = new Agent({
+    settings,
     source,
-    async startDataplane(parameters, events) {
-      logsFlows = parameters.settings.get("FlowLogsLocalReporter") === "Enabled";
-      dataplane = await startDataplaneWorker(parameters, { ...events, onFlows: (batch) => flows.add(batch) });
+    async startDataplane(dataplaneConfig, events) {
+      dataplane = await startDataplaneWorker(
+        { config: dataplaneConfig },
+        { ...events, onFlows: (batch) => flows.add(batch) },
+      );
       return dataplane;
     },
     clock,
@@ -192,12 +195,6 @@ export async function runDaemon(options: DaemonOptions): Promise<number> {
     state,
     listeners,
     hasRules: () => kernelHasRules(logger),
-    onSettings(now) {
-      inForce = now.values;
-      log.update(now);
-      started.update(now.values);
-      healthServer.update(healthSettings(now.values));
-    },
   });
   running.agent = agent;
   shutdown.onStop("agent", () => agent.stop());
@@ -225,18 +222,4 @@ function kernelHasRules(logger: Logger): boolean {
     logger.warn("Look for rules in the kernel", { error });
     return true;
   }
-}
-
-export interface ReadSettings extends TriedSettings {
-  readonly local: LocalSources;
-  readonly loaded: LoadedConfig<FelixConfig>;
-}
-
-/** Reads the settings from the environment and the configuration file. Invalid ones are listed in `problems`. */
-export function readSettings(options: DaemonOptions): ReadSettings {
-  const fileName = options.configFile ?? DEFAULT_CONFIG_FILE;
-  const file = readSettingsFile(fileName);
-  const local: LocalSources = { env: options.env, fileText: file.text, fileName };
-  const loaded = loadFelixConfig(local);
-  return { local, loaded, problems: [...file.problems, ...loaded.errors.map(({ message }) => message)] };
 }

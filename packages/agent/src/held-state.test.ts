@@ -72,7 +72,7 @@ test("a host without rules has those that were saved before any source is there,
   const rig = await startOn(directory, false);
   await waitFor(() => rig.dataplane.sent.some(({ msg }) => msg === "InSync"));
   assert.deepEqual(workloads(rig.dataplane.sent), ["+shop/a", "+shop/b"]);
-  assert.match(graphRow(rig), /NOT READY +enforcing what was saved at 1970-\S+, no Typha, trying again/);
+  assert.match(graphRow(rig), /NOT READY +enforcing the state saved at 1970-\S+, no Typha, trying again/);
   assert.equal(rig.held?.updates.length, 3);
   await rig.agent.stop();
 });

@@ -1,36 +1,16 @@
-export { type IniEntry, type IniResult, parseIni } from "./ini.ts";
+export { commonSettings, incompleteTls, severity } from "./common-settings.ts";
+export { parseDscp } from "./dscp.ts";
+export { datastoreLayers, loadFelixConfig } from "./felix/load.ts";
 export {
-  type ConfigLayer,
-  type ConfigOrigin,
-  type ConfigProblem,
-  loadConfig,
-  type LoadConfigOptions,
-  type LoadedConfig,
-} from "./load.ts";
-export {
-  type ConfigTable,
-  defineConfig,
-  type Parameter,
-  type ParameterType,
-  type ParseContext,
-  type ParseResult,
-} from "./parameter.ts";
-export { type ReferenceOptions, renderReference } from "./reference.ts";
-export {
-  authority,
-  bool,
-  endpointList,
-  file,
-  host,
-  int,
-  type IntRange,
-  oneOf,
-  optional,
-  parseInteger,
-  port,
-  seconds,
-  text,
-  textList,
-  textMap,
-} from "./types.ts";
-export { isSecretName, REDACTED } from "./redact.ts";
+  FELIX_CONFIGURATION_DEFAULTS,
+  FELIX_FIELD_SCHEMAS,
+  FELIX_FIELDS,
+  felixParametersOf,
+  felixResourceProblems,
+} from "./felix/resource.ts";
+export { FELIX_TABLE, type FelixConfig } from "./felix/table.ts";
+export type { FailsafePort } from "./felix/types.ts";
+export { loadConfig, type LoadedConfig, requestsUnsupported } from "./load.ts";
+export type { ReloadClass, Setting, SettingsTable, SettingType, ValuesOf } from "./setting.ts";
+export type { ConfigLayer, ConfigOrigin, ConfigSources } from "./sources.ts";
+export { bool, existingFile, host, int, oneOf, port, seconds, text } from "./types.ts";

@@ -1,42 +1,30 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { loadConfig, type LoadConfigOptions, type LoadedConfig } from "./load.ts";
-import { defineConfig, type ConfigTable } from "./parameter.ts";
-import { bool, file, int, oneOf, optional, port, seconds, text, textList } from "./types.ts";
+import { loadConfig, type LoadedConfig } from "./load.ts";
+import { readLocalSources } from "./node.ts";
+import type { SettingsTable, ValuesOf } from "./setting.ts";
+import type { ConfigSources } from "./sources.ts";
+import { bool, existingFile, listOf, int, oneOf, optional, port, seconds, text } from "./types.ts";
 
-interface Sample {
-  readonly DatastoreType: string;
-  readonly HealthEnabled: boolean;
-  readonly HealthPort: number;
-  readonly MaxConnectionsUpperLimit: number;
-  readonly ServerPingIntervalSecs: number;
-  readonly ConnectionRebalancingMode: string;
-  readonly LogFilePath: string;
-  readonly CAFile: string;
-  readonly ClientCN: string;
-  readonly InterfacePrefix: readonly string[];
-  readonly VXLANEnabled: boolean | undefined;
-  readonly EtcdPassword: string;
-  readonly UsageReportingEnabled: boolean;
-}
+type Sample = ValuesOf<typeof TABLE>;
+type Options = ConfigSources & { rules?: (values: Sample) => string[] };
 
-const TABLE: ConfigTable<Sample> = defineConfig({
-  DatastoreType: { type: oneOf(["kubernetes", "etcdv3"]), default: "etcdv3", doc: "", dieOnFail: true, nonZero: true },
-  HealthEnabled: { type: bool(), default: false, doc: "" },
-  HealthPort: { type: port(), default: 9098, doc: "" },
+const TABLE = {
+  DatastoreType: { type: oneOf(["kubernetes", "etcdv3"]), default: "etcdv3", doc: "", critical: true, nonZero: true },
+  HealthEnabled: { type: bool(), default: false, doc: "", reload: "process" },
+  HealthPort: { type: port(), default: 9098, doc: "", reload: "process" },
   MaxConnectionsUpperLimit: { type: int({ min: 1 }), default: 10000, doc: "" },
   ServerPingIntervalSecs: { type: seconds(), default: 10, doc: "" },
   ConnectionRebalancingMode: { type: oneOf(["none", "kubernetes"]), default: "none", doc: "" },
-  LogFilePath: { type: text(), default: "/var/log/calico/typha.log", doc: "", local: true },
-  CAFile: { type: file({ mustExist: true }), default: "", doc: "" },
-  ClientCN: { type: text(), default: "", doc: "" },
-  InterfacePrefix: { type: textList(), default: ["cali"], doc: "" },
-  VXLANEnabled: { type: optional(bool()), default: undefined, doc: "" },
-  EtcdPassword: { type: text(), default: "", doc: "" },
+  LogFilePath: { type: text(), default: "/var/log/calico/typha.log", doc: "" },
+  CAFile: { type: existingFile(), doc: "" },
+  ClientCN: { type: text(), doc: "", reload: "process" },
+  InterfacePrefix: { type: listOf(text()), default: "cali", doc: "" },
+  VXLANEnabled: { type: optional(bool()), doc: "" },
   UsageReportingEnabled: { type: bool(), default: true, doc: "", noEffect: "nothing is ever reported" },
-});
+} satisfies SettingsTable;
 
-function load(options: Partial<LoadConfigOptions<Sample>>): LoadedConfig<Sample> {
+function load(options: Options): LoadedConfig<Sample> {
   return loadConfig(TABLE, { prefix: "TYPHA_", env: {}, fileExists: (path) => path === "/exists", ...options });
 }
 
@@ -50,7 +38,7 @@ test("loadConfig() gives the defaults, when nothing is set", () => {
   assert.deepEqual([origins.size, warnings, errors], [0, [], []]);
 });
 
-const accepted: readonly [title: string, options: Partial<LoadConfigOptions<Sample>>, want: Partial<Sample>][] = [
+const accepted: readonly [title: string, options: Options, want: Partial<Sample>][] = [
   ["upper case", { env: { TYPHA_HEALTHENABLED: "true" } }, { HealthEnabled: true }],
   ["any case of prefix and name", { env: { TyPhA_hEaLtHeNaBlEd: "yes" } }, { HealthEnabled: true }],
   ["a value with an equals sign", { env: { TyPHA_CLIENTCN: "a=b" } }, { ClientCN: "a=b" }],
@@ -115,9 +103,9 @@ test("loadConfig() warns and uses the default, when a value is bad", () => {
   assert.deepEqual([values.HealthPort, values.CAFile, values.MaxConnectionsUpperLimit], [9098, "", 10000]);
   assert.deepEqual([...rejected].sort(), ["CAFile", "HealthPort", "MaxConnectionsUpperLimit"]);
   assert.deepEqual(messages(warnings), [
-    'TYPHA_CAFILE: "/missing" does not exist; the default (none) is used',
     'TYPHA_HEALTHPORT: "65536" is outside 0 to 65535; the default 9098 is used',
     'MaxConnectionsUpperLimit in line 2 of /etc/calico/typha.cfg: "many" is not a whole number; the default 10000 is used',
+    'TYPHA_CAFILE: "/missing" does not exist; the default none is used',
   ]);
   assert.deepEqual(errors, []);
 });
@@ -154,22 +142,13 @@ test("loadConfig() is silent, when Kubernetes injected the variable for a Servic
 
 test("loadConfig() warns of the earlier line, when a name stands twice in the file", () => {
   const { warnings } = load({ fileText: "HealthPort=1\nhealthport=2", fileName: "f" });
-  assert.deepEqual(messages(warnings), [
-    "healthport in line 2 of f: set before (HealthPort in line 1 of f); the last one counts",
-  ]);
+  assert.deepEqual(messages(warnings), ["healthport in line 2 of f overrides HealthPort in line 1 of f"]);
 });
 
 test("loadConfig() gives an error with the line, when the file is malformed", () => {
   const { errors, values } = load({ fileText: "HealthPort=1\njust words\n", fileName: "f" });
   assert.deepEqual(messages(errors), ["Line 2 of f: Not a name = value"]);
   assert.equal(values.HealthPort, 1);
-});
-
-test("loadConfig() shows no secret, when it names the source of a value", () => {
-  const { values, origins } = load({ env: { TYPHA_ETCDPASSWORD: "hunter2", TYPHA_HEALTHPORT: "0x10" } });
-  assert.equal(values.EtcdPassword, "hunter2");
-  assert.deepEqual(origins.get("EtcdPassword"), { source: "environment", text: "(redacted)" });
-  assert.deepEqual(origins.get("HealthPort"), { source: "environment", text: "0x10" });
 });
 
 test("loadConfig() says so, when a setting has no effect", () => {
@@ -191,4 +170,9 @@ test("loadConfig() picks the same one every time, when the environment has two s
     { typha_clientcn: "lower", TYPHA_CLIENTCN: "upper" },
   ])
     assert.equal(load({ env }).values.ClientCN, "upper");
+});
+
+test("a missing settings file is ignored, and an unreadable one is an error", () => {
+  assert.deepEqual(load(readLocalSources({}, "/nonexistent/typha.cfg")).errors, []);
+  assert.match(load(readLocalSources({}, "/")).errors[0]?.message ?? "", /Cannot read "\/": EISDIR/);
 });

@@ -1,18 +1,14 @@
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { hasCode, messageOf } from "@bulrush/base";
+import type { ConfigSources } from "./sources.ts";
 
-/** The text of a settings file; undefined when there is none, or when it cannot be read: then `problems` says why. */
-export interface SettingsFile {
-  readonly text: string | undefined;
-  readonly problems: readonly string[];
-}
-
-/** Reads a settings file. A missing one is fine. Never throws. */
-export function readSettingsFile(path: string): SettingsFile {
+/** Returns the local sources of a process: `env` and the INI file at `fileName`, which may be missing. Never throws. */
+export function readLocalSources(env: Readonly<Record<string, string | undefined>>, fileName: string): ConfigSources {
+  const sources = { env, fileName, fileExists: existsSync };
   try {
-    return { text: readFileSync(path, "utf8"), problems: [] };
+    return { ...sources, fileText: readFileSync(fileName, "utf8") };
   } catch (error) {
-    const isMissing = hasCode(error, "ENOENT") || hasCode(error, "ENOTDIR");
-    return { text: undefined, problems: isMissing ? [] : [`Cannot read "${path}": ${messageOf(error)}`] };
+    if (hasCode(error, "ENOENT") || hasCode(error, "ENOTDIR")) return sources;
+    return { ...sources, fileError: `Cannot read "${fileName}": ${messageOf(error)}` };
   }
 }

@@ -1,11 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { ParameterType } from "./parameter.ts";
+import { attempt, InvalidValue } from "./invalid-value.ts";
+import type { SettingType } from "./setting.ts";
 import {
   authority,
   bool,
   endpointList,
-  file,
+  existingFile,
   host,
   int,
   oneOf,
@@ -13,14 +14,13 @@ import {
   port,
   seconds,
   text,
-  textList,
-  textMap,
+  listOf,
 } from "./types.ts";
 
 const BAD = Symbol("bad");
 type Row = readonly [text: string, want: unknown];
 
-const tables: readonly [name: string, type: ParameterType<never> | ParameterType<unknown>, rows: readonly Row[]][] = [
+const tables: readonly [name: string, type: SettingType<unknown>, rows: readonly Row[]][] = [
   [
     "bool",
     bool(),
@@ -157,29 +157,13 @@ const tables: readonly [name: string, type: ParameterType<never> | ParameterType
   ],
   [
     "file that must exist",
-    file({ mustExist: true }),
+    existingFile(),
     [
       ["/exists", "/exists"],
       ["/missing", BAD],
     ],
   ],
-  ["file", file({ mustExist: false }), [["/missing", "/missing"]]],
-  ["textList", textList(), [["a, b,,c ", ["a", "b", "c"]]]],
-  [
-    "textMap",
-    textMap(),
-    [
-      [
-        "a=1, b=x=y",
-        new Map([
-          ["a", "1"],
-          ["b", "x=y"],
-        ]),
-      ],
-      ["a", BAD],
-      ["=1", BAD],
-    ],
-  ],
+  ["listOf", listOf(text()), [["a, b,,c", ["a", "b", "c"]]]],
   [
     "optional",
     optional(port()),
@@ -192,24 +176,8 @@ const tables: readonly [name: string, type: ParameterType<never> | ParameterType
 for (const [name, type, rows] of tables) {
   for (const [input, want] of rows) {
     test(`${name} ${want === BAD ? "refuses" : "reads"} "${input.slice(0, 30)}"`, () => {
-      const result = type.parse(input, { fileExists: (path) => path === "/exists" });
-      assert.deepEqual(result.ok ? result.value : BAD, want);
+      const result = attempt(() => type.parse(input, { fileExists: (path) => path === "/exists" }));
+      assert.deepEqual(result instanceof InvalidValue ? BAD : result, want);
     });
   }
 }
-
-test("format() gives back what parse() read", () => {
-  const context = { fileExists: () => true };
-  for (const [type, written] of [
-    [bool(), "true"],
-    [int(), "31"],
-    [seconds(), "0.01"],
-    [endpointList(), "http://a:1/,http://b:2/"],
-    [textMap(), "a=1,b=2"],
-    [oneOf(["none", "kubernetes"]), "kubernetes"],
-  ] as readonly [ParameterType<unknown>, string][]) {
-    const result = type.parse(written, context);
-    assert.ok(result.ok);
-    assert.equal(type.format(result.value), written);
-  }
-});

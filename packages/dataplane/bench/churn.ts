@@ -3,6 +3,7 @@ import { Transaction } from "@bulrush/nftables";
 import type { ToDataplane } from "@bulrush/proto";
 import { openHostKernel } from "../src/kernel/host-kernel.ts";
 import { createDataplane } from "../src/loop/dataplane.ts";
+import { testConfig } from "../src/testing/config.ts";
 import { type BenchOptions, digits, percentile } from "./row.ts";
 import { endpoint, member, policy, world } from "./world.ts";
 
@@ -23,7 +24,7 @@ export async function churn({ print, quick }: BenchOptions): Promise<void> {
   let waiting: (() => void) | undefined;
   let done = -1;
   const dataplane = createDataplane({
-    settings: new Map([["Ipv6Support", "false"]]),
+    config: testConfig({ Ipv6Support: "false" }),
     kernel,
     clock: systemClock({ keepAlive: true }),
     random: seededRandom(1),

@@ -3,6 +3,7 @@ import { Transaction } from "@bulrush/nftables";
 import type { ToDataplane } from "@bulrush/proto";
 import { openHostKernel } from "../src/kernel/host-kernel.ts";
 import { createDataplane } from "../src/loop/dataplane.ts";
+import { testConfig } from "../src/testing/config.ts";
 import { type BenchOptions, digits, median, type Spent, spent } from "./row.ts";
 import { endpoint, policies, sets } from "./world.ts";
 
@@ -59,7 +60,7 @@ class Host {
   rules = 0;
   transactions = 0;
   readonly #dataplane = createDataplane({
-    settings: new Map(),
+    config: testConfig(),
     kernel: this.#kernel,
     clock: systemClock({ keepAlive: true }),
     random: seededRandom(1),

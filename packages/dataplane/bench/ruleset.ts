@@ -14,7 +14,6 @@ import {
 import type { ToDataplane } from "@bulrush/proto";
 import { tempDirectory } from "@bulrush/testkit";
 import { zeroCounters } from "../src/api/status.ts";
-import { parseDataplaneConfig } from "../src/config/parse-config.ts";
 import { WorkloadEndpoints } from "../src/core/workload-endpoints.ts";
 import { RulesetManagers } from "../src/features/policy/managers/ruleset-managers.ts";
 import { renderRuleset } from "../src/features/policy/render-ruleset.ts";
@@ -22,12 +21,13 @@ import { openHostKernel } from "../src/kernel/host-kernel.ts";
 import { Interfaces } from "../src/kernel/interfaces.ts";
 import { RulesetProgrammer } from "../src/kernel/nftables/ruleset-programmer.ts";
 import { createDataplane } from "../src/loop/dataplane.ts";
+import { testConfig } from "../src/testing/config.ts";
 import { type BenchOptions, digits, median, percentile, type Row, type Spent, spent } from "./row.ts";
 import { runTool } from "./tool.ts";
 import { endpoint, member, policy, RULES_PER_POLICY, type Sizes, world } from "./world.ts";
 
 const BENCH = "dataplane";
-const IPV4_ONLY: ReadonlyMap<string, string> = new Map([["Ipv6Support", "false"]]);
+const IPV4_ONLY = testConfig({ Ipv6Support: "false" });
 
 /**
  * Wall milliseconds of the reference system, which drives the nft program, on its machine. Ours are of CPU, the kernel's
@@ -56,7 +56,7 @@ export class Rig {
   readonly #programmer: RulesetProgrammer;
 
   constructor() {
-    const { config } = parseDataplaneConfig(IPV4_ONLY);
+    const config = IPV4_ONLY;
     this.#managers = new RulesetManagers({
       config,
       endpoints: this.#endpoints,
@@ -219,7 +219,7 @@ export async function oneChange({ print, quick }: BenchOptions): Promise<void> {
   const kernel = openHostKernel();
   let onApplied: () => void = () => undefined;
   const dataplane = createDataplane({
-    settings: IPV4_ONLY,
+    config: IPV4_ONLY,
     kernel,
     clock: systemClock({ keepAlive: true }),
     random: seededRandom(1),
@@ -265,7 +265,7 @@ export async function rendering({ print, quick, scale }: BenchOptions): Promise<
   );
   /** Microseconds for the chains whose names begin so, when `change` is sent again and again. */
   const measure = async (before: readonly ToDataplane[], change: (round: number) => ToDataplane): Promise<number> => {
-    const { config } = parseDataplaneConfig(IPV4_ONLY);
+    const config = IPV4_ONLY;
     const endpoints = new WorkloadEndpoints();
     const managers = new RulesetManagers({ config, endpoints, interfaces: new Interfaces(), log: fail });
     const feed = (message: ToDataplane): void => {

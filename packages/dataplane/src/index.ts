@@ -1,7 +1,6 @@
 export { type CleanupReporter, cleanKernel } from "./cleanup/clean-kernel.ts";
 export { CNI_NETWORK_NAME } from "./cleanup/host-ports.ts";
-export type { DataplaneConfig, FailsafePort, LogRateLimit, MarkBits } from "./config/dataplane-config.ts";
-export { type ParsedConfig, parseDataplaneConfig, type SettingProblem } from "./config/parse-config.ts";
+export { type DataplaneConfig, dataplaneConfig } from "./config/dataplane-config.ts";
 export { busiest, readRuleCounters, type RuleCounter } from "./features/policy/rule-counters.ts";
 export type { DriftItem, DriftRepair, DriftReport } from "./api/drift-report.ts";
 export { statusDirectory } from "./features/endpoint-status/status-files.ts";

@@ -10,12 +10,12 @@ import {
   convertResources,
   DATASTORE_KINDS,
   type DatastoreKind,
-  felixParametersOf,
   type ItemIssue,
   processorOf,
   processSafely,
   toItem,
 } from "@bulrush/convert";
+import { felixParametersOf } from "@bulrush/config";
 import { formatKey, type Resource, validateResource, validateV1 } from "@bulrush/model";
 import fc from "fast-check";
 import { withWriteDefaults } from "./api/write-defaults.ts";

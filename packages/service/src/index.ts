@@ -31,7 +31,7 @@ export {
 export { type LiveLog, liveLog } from "./log/live-log.ts";
 export { LOG_LEVELS, type LogFields, type Logger, type LogLevel } from "./log/logger.ts";
 export { type LogSettings, openLog } from "./log/open-log.ts";
-export { LOG_SEVERITIES, logLevelOf, type LogSeverity } from "./log/severity.ts";
+export { logLevelOf, type LogSeverity } from "./log/severity.ts";
 export { switchableLogger, type SwitchableLogger } from "./log/switchable-logger.ts";
 export type {
   BucketOptions,

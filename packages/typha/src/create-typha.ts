@@ -11,7 +11,7 @@ import { type CompareAnswer, type CompareQuestion, compareWith } from "./admin/c
 import { cachesView, clientsView } from "./admin/make-views.ts";
 import type { StatusView } from "./admin/views.ts";
 import { RANDOM_PORT, syncPort, syncServerSettings, syncTlsSettings } from "./config/load-typha-config.ts";
-import type { TyphaConfig } from "./config/typha-config.ts";
+import type { TyphaConfig } from "./config/typha-table.ts";
 import { DatastoreStart } from "./pipeline/datastore-start.ts";
 import { NodeCounter } from "./rebalance/node-counter.ts";
 import { createTyphaBalancer, type TyphaBalancer } from "./rebalance/typha-balancer.ts";

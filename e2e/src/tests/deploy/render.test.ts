@@ -4,8 +4,7 @@ import { createPrivateKey, X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, test } from "node:test";
-import { FELIX_CONFIG } from "@bulrush/agent";
-import { loadConfig } from "@bulrush/config";
+import { FELIX_TABLE, loadConfig } from "@bulrush/config";
 import { TYPHA_TABLE } from "@bulrush/typha";
 import type { V1PolicyRule } from "@kubernetes/client-node";
 import { execa } from "execa";
@@ -105,7 +104,7 @@ for (const [variant, args] of Object.entries(VARIANTS)) {
     test("sets only settings that exist and load without a warning", () => {
       for (const [name, prefix, table] of [
         ["calico-typha", "TYPHA_", TYPHA_TABLE],
-        ["bulrush-agent", "FELIX_", FELIX_CONFIG],
+        ["bulrush-agent", "FELIX_", FELIX_TABLE],
       ] as const) {
         const container = containerOf(objects, name);
         const known = Object.keys(table).map((setting) => prefix + setting.toUpperCase());

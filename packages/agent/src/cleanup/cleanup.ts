@@ -1,18 +1,14 @@
 import { existsSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { type Clock, hasCode, messageOf, systemClock } from "@bulrush/base";
-import { type CleanupReporter, cleanKernel, parseDataplaneConfig, statusDirectory } from "@bulrush/dataplane";
+import { type CleanupReporter, cleanKernel, dataplaneConfig, statusDirectory } from "@bulrush/dataplane";
 import { datastoreCodeOf, type DatastoreErrorCode, openStatusStore, withdrawNodeNetwork } from "@bulrush/datastore";
 import { publishWireguardKey, reconcileTunnelAddresses } from "@bulrush/ipam";
-import { silentLogger } from "@bulrush/service";
-import type { LoadedConfig } from "@bulrush/config";
-import { dataplaneTexts, type FelixConfig } from "../config/felix-config.ts";
-import { startConfig } from "../config/start-config.ts";
-import { type DaemonOptions, type ReadSettings, readSettings } from "../daemon.ts";
+import { type FelixConfig, loadFelixConfig } from "@bulrush/config";
+import { lastGoodPaths, type LocalSettings, type ProcessOptions, readLocalSettings } from "../config/local-settings.ts";
 import { removeCniFiles } from "../network/remove-cni-files.ts";
-import { StartCollector } from "../pipeline/start-collector.ts";
 import { datastoreOf, withDatastoreWriter } from "../source/datastore-writer.ts";
-import { listStateFiles, StateStore } from "../state/state-store.ts";
+import { listStateFiles } from "../state/state-store.ts";
 import { StatusKeys } from "../status/status-keys.ts";
 import { findRunningAgent } from "./running-agent.ts";
 
@@ -29,7 +25,7 @@ const DATASTORE_UNAVAILABLE: ReadonlySet<DatastoreErrorCode> = new Set([
 
 interface Context {
   readonly config: FelixConfig;
-  readonly env: DaemonOptions["env"];
+  readonly env: ProcessOptions["env"];
   readonly clock: Clock;
 }
 
@@ -39,8 +35,8 @@ interface Context {
  * @returns The exit code: 0 if the node is clean, 1 if an item could not be removed, 2 for invalid settings, 3 if an agent
  *   is running. Nothing is changed in the last two cases.
  */
-export async function runCleanup(options: DaemonOptions, output: Pick<Console, "log" | "error">): Promise<number> {
-  const settings = readSettings(options);
+export async function runCleanup(options: ProcessOptions, output: Pick<Console, "log" | "error">): Promise<number> {
+  const settings = readLocalSettings(options);
   if (settings.problems.length > 0) {
     output.error(`Cannot clean up with invalid settings: ${settings.problems.join("; ")}`);
     return EXIT.badSettings;
@@ -52,8 +48,7 @@ export async function runCleanup(options: DaemonOptions, output: Pick<Console, "
   }
 
   const clock = systemClock({ keepAlive: true });
-  const loaded = await withSavedSettings(settings, clock);
-  const config = loaded.values;
+  const config = withSavedSettings(settings);
   const context = { config, env: options.env, clock };
   const failures: string[] = [];
   const reporter: CleanupReporter = {
@@ -75,7 +70,7 @@ export async function runCleanup(options: DaemonOptions, output: Pick<Console, "
 
   // CNI files go first, so that no pod is attached to a network that is being removed.
   await step("CNI files", () => removeCniFiles(config));
-  cleanKernel(parseDataplaneConfig(dataplaneTexts(loaded)).config, reporter);
+  cleanKernel(dataplaneConfig(config), reporter);
   for (const path of [config.MTUFile, config.AdminSocketPath]) await step(path, () => removePaths([path]));
   if (config.EndpointStatusPathPrefix !== "")
     await step("endpoint status files", () =>
@@ -87,7 +82,9 @@ export async function runCleanup(options: DaemonOptions, output: Pick<Console, "
   await step("status reports in the datastore", deleteStatusReports);
   // After a failure the saved state is kept, so that the next attempt uses the same settings.
   if (failures.length === 0 && existsSync(config.StateDir))
-    await step(`saved state in ${config.StateDir}`, async () => removePaths(await listStateFiles(config.StateDir)));
+    await step(`saved state in ${config.StateDir}`, async () =>
+      removePaths([...(await listStateFiles(config.StateDir)), ...lastGoodPaths(config.StateDir)]),
+    );
 
   if (failures.length > 0) {
     output.error(`Cleanup of node ${config.FelixHostname} is incomplete. Not removed: ${failures.join(", ")}`);
@@ -97,14 +94,10 @@ export async function runCleanup(options: DaemonOptions, output: Pick<Console, "
   return EXIT.clean;
 }
 
-/** Applies the FelixConfiguration in the saved state, if any: it can change device names and the route protocol. */
-async function withSavedSettings({ loaded, local }: ReadSettings, clock: Clock): Promise<LoadedConfig<FelixConfig>> {
-  const { StateDir: directory, FelixHostname: hostname } = loaded.values;
-  if (directory === "") return loaded;
-  const saved = new StartCollector();
-  const store = new StateStore({ directory, hostname, clock, logger: silentLogger });
-  if ((await store.read((updates) => saved.add(updates))) === undefined) return loaded;
-  return startConfig(saved.values(), hostname, local)?.loaded ?? loaded;
+/** Adds the settings of the previous run, if they were saved: they can change device names and the route protocol. */
+function withSavedSettings({ sources }: LocalSettings): FelixConfig {
+  const values = new Map([...(sources.lastGood ?? [])].map(([name, { text }]) => [name, text]));
+  return loadFelixConfig({ ...sources, layers: [{ name: "saved settings", values }] }).values;
 }
 
 /** Returns the paths that existed. */

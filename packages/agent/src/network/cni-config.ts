@@ -5,6 +5,7 @@ import { messageOf } from "@bulrush/base";
 import type { PodNetwork } from "@bulrush/calc";
 import { CNI_NETWORK_NAME } from "@bulrush/dataplane";
 import { isObject } from "@bulrush/model";
+import { AgentError } from "../errors.ts";
 import { ensureFile, ignoreMissing, readText, removeFiles } from "./files.ts";
 import { GATE_PLUGIN } from "./gate.ts";
 
@@ -66,7 +67,9 @@ export async function writeGatedCopy(confDir: string, original: string): Promise
   try {
     list = parseConfig(await readFile(join(confDir, original), "utf8"), ext);
   } catch (cause) {
-    throw new Error(`Cannot add the gate to CNI configuration ${original}: ${messageOf(cause)}`, { cause });
+    throw new AgentError("AGENT_CNI", `Cannot add the gate to CNI configuration ${original}: ${messageOf(cause)}`, {
+      cause,
+    });
   }
   await activate(confDir, name + GATED_SUFFIX, { ...list, plugins: [...list.plugins, { type: GATE_PLUGIN }] });
 }

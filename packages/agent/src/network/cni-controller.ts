@@ -2,13 +2,14 @@ import { type FSWatcher, watch } from "node:fs";
 import { join } from "node:path";
 import { type Clock, messageOf, sleep } from "@bulrush/base";
 import { podNetworks } from "@bulrush/calc";
+import { type FelixConfig } from "@bulrush/config";
 import type { FromDataplane } from "@bulrush/dataplane";
 import { type NodeNetwork, publishNodeNetwork } from "@bulrush/datastore";
 import type { Block, NodeResource, Update } from "@bulrush/model";
 import { openRouteConnection, type RouteConnection } from "@bulrush/netlink";
 import type { HealthAggregator, Logger } from "@bulrush/service";
 import type { AgentListener } from "../agent.ts";
-import type { FelixConfig } from "../config/felix-config.ts";
+import { AgentError } from "../errors.ts";
 import { datastoreOf } from "../source/datastore-writer.ts";
 import {
   firstForeignConfig,
@@ -166,7 +167,9 @@ export class CniController implements AgentListener {
       if (!this.#installed && NetworkingEnabled) await installStandardPlugins(CNIPluginSourceDir, CNIBinDir);
       this.#installed = true;
     } catch (cause) {
-      throw new Error(`Failed to install CNI plugins in ${CNIBinDir}: ${messageOf(cause)}`, { cause });
+      throw new AgentError("AGENT_CNI", `Failed to install CNI plugins in ${CNIBinDir}: ${messageOf(cause)}`, {
+        cause,
+      });
     }
     try {
       this.#watcher ??= watch(CNIConfDir, () => this.#wake.abort()).on("error", () => (this.#watcher = undefined));

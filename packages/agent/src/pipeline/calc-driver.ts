@@ -9,10 +9,12 @@ import {
 } from "@bulrush/calc";
 import type { CancelTimer, Clock } from "@bulrush/base";
 import type { DataplaneHandle } from "@bulrush/dataplane";
-import { felixParametersOf } from "@bulrush/convert";
+import { felixParametersOf } from "@bulrush/config";
 import type { SyncerCallbacks, SyncStatus, Update } from "@bulrush/model";
 import type { ConfigUpdate, Encapsulation, ToDataplane } from "@bulrush/proto";
+import { SerialQueue } from "../serial-queue.ts";
 import type { SourceCallbacks } from "../source/source.ts";
+import type { StateTee } from "../state/state-tee.ts";
 import { StartCollector } from "./start-collector.ts";
 
 /** What a run needs once the datastore's contents are known. */
@@ -22,8 +24,8 @@ export interface RunParts {
   readonly filter: (graph: SyncerCallbacks) => SyncerCallbacks;
   /** The driver only sends to it; whoever started it stops it. */
   readonly dataplane: Pick<DataplaneHandle, "send" | "mark">;
-  /** Waited for between two slices of the contents that the graph is fed with. */
-  readonly whenFed?: () => Promise<void>;
+  /** Saves the validated updates. */
+  readonly tee?: StateTee | undefined;
 }
 
 /** What a run begins with. */
@@ -37,7 +39,7 @@ export interface RunContents {
 export type DrivenGraph = Pick<CalcGraph, "onUpdates" | "onStatusUpdated" | "flush" | "stats"> &
   Partial<Pick<CalcGraph, "describeIpSet">>;
 
-interface CalcDriverEvents {
+export interface CalcDriverEvents {
   /** After each batch that went into the graph. */
   onProcessed?(updates: readonly Update[], tookMs: number): void;
   /** After each flush, with its messages, before they go to the dataplane. */
@@ -100,8 +102,7 @@ export class CalcDriver implements SourceCallbacks {
   #mark: number | undefined;
   /** The newest that the dataplane was told. */
   #lastMark: number | undefined;
-  /** What must not overlap runs one after the other. */
-  #turn: Promise<unknown> = Promise.resolve();
+  readonly #queue = new SerialQueue();
   #out: ToDataplane[] = [];
   #sending = false;
   #stopped = false;
@@ -143,7 +144,7 @@ export class CalcDriver implements SourceCallbacks {
 
   /** Does not wait for the source: begins with what there is. Without effect once a run has begun. */
   beginFromHeld(): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#queue.run(async () => {
       if (this.#input !== undefined || this.#stopped) return;
       this.#seenInSync = true;
       await this.#begin();
@@ -155,7 +156,7 @@ export class CalcDriver implements SourceCallbacks {
    * it was.
    */
   rebuild(read: (take: (updates: readonly Update[]) => void) => Promise<boolean>): Promise<boolean> {
-    return this.#inTurn(async () => {
+    return this.#queue.run(async () => {
       const collector = new StartCollector();
       if (this.#input === undefined || this.#stopped) return false;
       if (!(await read((updates) => collector.add(updates)))) return false;
@@ -170,7 +171,7 @@ export class CalcDriver implements SourceCallbacks {
   }
 
   onUpdates(updates: readonly Update[]): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#queue.run(async () => {
       if (this.#stopped) return;
       if (this.#input === undefined) {
         this.#collector.add(updates);
@@ -185,7 +186,7 @@ export class CalcDriver implements SourceCallbacks {
   }
 
   onStatusUpdated(status: SyncStatus): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#queue.run(async () => {
       if (this.#stopped) return;
       this.#status = status;
       this.#options.events.onStatus?.(status);
@@ -213,13 +214,6 @@ export class CalcDriver implements SourceCallbacks {
     this.#cancelTick?.();
   }
 
-  #inTurn<T>(work: () => Promise<T>): Promise<T> {
-    const run = this.#turn.then(work);
-    // A bug in the graph is the caller's to meet, not that of whoever comes next.
-    this.#turn = run.catch(() => {});
-    return run;
-  }
-
   async #begin(): Promise<void> {
     const { clock, hostname, begin } = this.#options;
     const parts = await begin({ updates: this.#collector.values(), isAsHeld: this.#isAsHeld });
@@ -231,15 +225,16 @@ export class CalcDriver implements SourceCallbacks {
       parametersOf: felixParametersOf,
       sink: (message) => this.#onMessage(message),
     });
-    const input = parts.filter(graph);
+    const input = parts.filter(parts.tee?.wrap(graph) ?? graph);
     void input.onStatusUpdated("resync");
     for (const slice of this.#collector.drain(FEED_SLICE)) {
       this.#feed(input, slice);
-      await parts.whenFed?.();
+      await parts.tee?.whenSaved();
       // A big cluster takes seconds: timers and sockets get their turn.
       await new Promise<void>((resolve) => setImmediate(resolve));
     }
     void input.onStatusUpdated("in-sync");
+    parts.tee?.complete();
     this.#parts = parts;
     this.#graph = graph;
     this.#input = input;

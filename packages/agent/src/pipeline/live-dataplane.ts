@@ -1,6 +1,7 @@
 import { DataplaneState, type IpSetDescription, workloadIdText } from "@bulrush/calc";
 import { explainFlow, FlowError, type FlowText, knownEnds, parseFlow } from "@bulrush/explain";
 import type {
+  DataplaneConfig,
   DataplaneCounters,
   DataplaneEvents,
   DataplaneHandle,
@@ -15,13 +16,11 @@ import type { ToDataplane } from "@bulrush/proto";
 import { endpointReports, type ReportedStatus } from "../report/endpoint-report.ts";
 import { stagedConnections } from "../report/staged-connections.ts";
 import { type AgentVerdict, withProblems } from "../report/with-problems.ts";
+import { SerialQueue } from "../serial-queue.ts";
 import { replay } from "./replay.ts";
 
 /** Starts a dataplane on the kernel of this process; it does nothing before its first message. */
-export type StartDataplane = (
-  settings: ReadonlyMap<string, string>,
-  events: DataplaneEvents,
-) => Promise<DataplaneHandle>;
+export type StartDataplane = (settings: DataplaneConfig, events: DataplaneEvents) => Promise<DataplaneHandle>;
 
 const SLICE = 500;
 
@@ -62,7 +61,7 @@ export class LiveDataplane implements DataplaneHandle {
   #starts = 0;
   #toldAgain: Set<string> | undefined;
   #isInSyncTold = false;
-  #turn: Promise<unknown> = Promise.resolve();
+  readonly #queue = new SerialQueue();
   /** Turns that are not over. */
   #waiting = 0;
   #mark: number | undefined;
@@ -81,7 +80,7 @@ export class LiveDataplane implements DataplaneHandle {
   /** Rejects where the dataplane cannot be started. */
   static async start(
     start: StartDataplane,
-    settings: ReadonlyMap<string, string>,
+    settings: DataplaneConfig,
     events: DataplaneEvents,
   ): Promise<LiveDataplane> {
     const live = new LiveDataplane(start, events);
@@ -175,7 +174,7 @@ export class LiveDataplane implements DataplaneHandle {
    * all stays as it was, where the next dataplane cannot be started. Between {@link renew} and the first message of the
    * other graph it is the dataplane for that graph which gets them.
    */
-  reconfigure(settings: ReadonlyMap<string, string>): Promise<void> {
+  reconfigure(settings: DataplaneConfig): Promise<void> {
     return this.#inTurn(async () => {
       if (this.#stopped) return;
       if (this.#renewal !== undefined) {
@@ -192,21 +191,21 @@ export class LiveDataplane implements DataplaneHandle {
    * What is sent from now on comes from another graph, which tells everything anew: another dataplane takes it, and the
    * one of the moment goes on until the first of it. Rejects as {@link reconfigure} does.
    */
-  renew(settings: ReadonlyMap<string, string>): Promise<void> {
+  renew(settings: DataplaneConfig): Promise<void> {
     return this.#inTurn(async () => {
       if (!this.#stopped) await this.#startRenewal(settings);
     });
   }
 
   /** In place of one that waits already. */
-  async #startRenewal(settings: ReadonlyMap<string, string>): Promise<void> {
+  async #startRenewal(settings: DataplaneConfig): Promise<void> {
     const next = await this.#startNext(settings);
     const unused = this.#renewal;
     this.#renewal = next;
     await unused?.handle.stop();
   }
 
-  async #startNext(settings: ReadonlyMap<string, string>): Promise<Started> {
+  async #startNext(settings: DataplaneConfig): Promise<Started> {
     const id = this.#starts++;
     return { id, handle: await this.#start(settings, this.#eventsOf(id)) };
   }
@@ -223,18 +222,14 @@ export class LiveDataplane implements DataplaneHandle {
 
   async stop(): Promise<void> {
     this.#stopped = true;
-    await this.#turn;
+    await this.#queue.drained();
     await this.#renewal?.handle.stop();
     await this.#inner.handle.stop();
   }
 
   #inTurn<T>(work: () => Promise<T>): Promise<T> {
     this.#waiting++;
-    const run = this.#turn.then(work).finally(() => {
-      this.#waiting--;
-    });
-    this.#turn = run.catch(() => {});
-    return run;
+    return this.#queue.run(() => work().finally(() => this.#waiting--));
   }
 
   #eventsOf(id: number): DataplaneEvents {

@@ -1,4 +1,5 @@
 import type { CancelTimer, Clock } from "@bulrush/base";
+import type { FelixConfig } from "@bulrush/config";
 import type { DataplaneHandle, DataplaneStatus } from "@bulrush/dataplane";
 import { problemText, protectionReport } from "@bulrush/proto";
 import type { HealthAggregator, HealthReporter } from "@bulrush/service";
@@ -7,6 +8,7 @@ const REPORT_INTERVAL_MS = 10_000;
 const GRAPH_TIMEOUT_MS = 30_000;
 /** Until the settings say otherwise: DataplaneWatchdogTimeout comes as an override. */
 const WATCHDOG_MS = 90_000;
+const MIN_WATCHDOG_MS = 20_000;
 
 export interface AgentHealthOptions {
   readonly health: HealthAggregator;
@@ -37,6 +39,19 @@ export class AgentHealth {
     this.#dataplane = health.register("InternalDataplaneMainLoop", { timeoutMs: WATCHDOG_MS });
     this.#cancel = () => {};
     this.#tick();
+  }
+
+  /** The most recent status of the dataplane. */
+  get dataplaneStatus(): DataplaneStatus | undefined {
+    return this.#status;
+  }
+
+  onSettings({ DataplaneWatchdogTimeout, HealthTimeoutOverrides }: FelixConfig): void {
+    const timeouts = new Map([
+      ["InternalDataplaneMainLoop", Math.max(MIN_WATCHDOG_MS, DataplaneWatchdogTimeout * 1000)],
+    ]);
+    for (const { name, timeoutMs } of HealthTimeoutOverrides) if (timeoutMs > 0) timeouts.set(name, timeoutMs);
+    this.#options.health.overrideTimeouts(timeouts);
   }
 
   /** From now on the dataplane is asked for signs of life. */

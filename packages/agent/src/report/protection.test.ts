@@ -63,7 +63,7 @@ test("an unprotected pod affects only its own endpoint and flows, by name or by 
   assert.deepEqual(problemsOf("shop/web", "10.0.0.1"), [UNPROTECTED]);
   assert.equal(problemsOf("shop/web", "8.8.8.8"), undefined);
   assert.deepEqual(
-    rig.agent.report()?.endpoints.map(({ status }) => status),
+    rig.agent.dataplane?.report()?.endpoints.map(({ status }) => status),
     ["unprotected", undefined],
   );
   await rig.agent.stop();

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { loadFelixConfig } from "@bulrush/config";
 import { ManualClock, recordingLogger } from "@bulrush/testkit";
-import { loadFelixConfig } from "../config/felix-config.ts";
 import { chooseSource } from "./choose-source.ts";
 import type { Source, SourceCallbacks, SourceFactory } from "./source.ts";
 

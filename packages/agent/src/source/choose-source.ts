@@ -1,7 +1,7 @@
 import type { Clock } from "@bulrush/base";
+import { type FelixConfig } from "@bulrush/config";
 import type { DatastoreConfig } from "@bulrush/datastore";
 import type { Logger } from "@bulrush/service";
-import type { FelixConfig } from "../config/felix-config.ts";
 import { datastoreOf } from "./datastore-writer.ts";
 import { datastoreSource } from "./datastore-source.ts";
 import type { SourceFactory } from "./source.ts";

@@ -1,4 +1,5 @@
 import type { Clock } from "@bulrush/base";
+import { type FelixConfig } from "@bulrush/config";
 import {
   type DatastoreConfig,
   datastoreConfigFromEnvironment,
@@ -7,7 +8,6 @@ import {
   openDatastoreWriter,
   withEtcdSettings,
 } from "@bulrush/datastore";
-import type { FelixConfig } from "../config/felix-config.ts";
 
 /** The datastore that the settings name, also where the agent follows a Typha. Throws DATASTORE_BAD_CONFIG. */
 export function datastoreOf(config: FelixConfig, env: Readonly<Record<string, string | undefined>>): DatastoreConfig {

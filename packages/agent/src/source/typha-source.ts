@@ -1,4 +1,5 @@
 import type { Clock } from "@bulrush/base";
+import { type FelixConfig } from "@bulrush/config";
 import type { DatastoreConfig } from "@bulrush/datastore";
 import type { Logger } from "@bulrush/service";
 import {
@@ -10,7 +11,6 @@ import {
   type SyncClientState,
   tlsFromParameters,
 } from "@bulrush/sync-client";
-import type { FelixConfig } from "../config/felix-config.ts";
 import { serviceSlices } from "./service-slices.ts";
 import type { SourceFactory, SourceReport } from "./source.ts";
 

@@ -1,8 +1,8 @@
 import { type CancelTimer, type Clock, messageOf } from "@bulrush/base";
+import { type FelixConfig } from "@bulrush/config";
 import type { FromDataplane } from "@bulrush/dataplane";
 import type { StatusStore } from "@bulrush/datastore";
 import type { Logger } from "@bulrush/service";
-import type { FelixConfig } from "../config/felix-config.ts";
 import { StatusKeys } from "./status-keys.ts";
 
 export type StatusSettings = Pick<

@@ -1,10 +1,17 @@
-import type { DataplaneCounters, DataplaneEvents, DataplaneHandle, DataplaneStatus } from "@bulrush/dataplane";
+import type {
+  DataplaneConfig,
+  DataplaneCounters,
+  DataplaneEvents,
+  DataplaneHandle,
+  DataplaneStatus,
+} from "@bulrush/dataplane";
 import { formatKey, type Key, type Update, type Value } from "@bulrush/model";
 import type { ToDataplane } from "@bulrush/proto";
 import { createMetrics, HealthAggregator, type Metrics, type ShutdownReason } from "@bulrush/service";
 import { ManualClock, recordingLogger, type RecordingLogger } from "@bulrush/testkit";
-import { type Agent, type AgentOptions, createAgent } from "../agent.ts";
-import { loadFelixConfig } from "../config/felix-config.ts";
+import { Agent, type AgentOptions } from "../agent.ts";
+import { EffectiveSettings } from "../config/effective-settings.ts";
+import { readLocalSettings } from "../config/local-settings.ts";
 import type { Held, SourceCallbacks } from "../source/source.ts";
 import { StateStore } from "../state/state-store.ts";
 
@@ -42,7 +49,7 @@ class FakeDataplane {
   readonly sent: ToDataplane[] = [];
   readonly marks: number[] = [];
   /** Each start that was asked for, with the settings. */
-  readonly starts: ReadonlyMap<string, string>[] = [];
+  readonly starts: DataplaneConfig[] = [];
   events: DataplaneEvents | undefined;
   /** Set: the next starts fail with it. */
   startError: Error | undefined;
@@ -50,7 +57,7 @@ class FakeDataplane {
   hangs = false;
   stopped = false;
 
-  start(settings: ReadonlyMap<string, string>, events: DataplaneEvents): Promise<DataplaneHandle> {
+  start(settings: DataplaneConfig, events: DataplaneEvents): Promise<DataplaneHandle> {
     this.starts.push(settings);
     if (this.startError !== undefined) return Promise.reject(this.startError);
     this.events = events;
@@ -108,7 +115,7 @@ export interface AgentRig {
 
 /** Makes a dataplane on the rig's clock. */
 export type StartDataplane = (
-  settings: ReadonlyMap<string, string>,
+  settings: DataplaneConfig,
   events: DataplaneEvents,
   clock: ManualClock,
 ) => Promise<DataplaneHandle>;
@@ -117,13 +124,18 @@ export type StartDataplane = (
 export function agentRig(
   env: Readonly<Record<string, string>> = {},
   start?: StartDataplane,
-  more: Partial<Pick<AgentOptions, "hasRules" | "onSettings">> & { readonly stateDirectory?: string } = {},
+  more: Partial<Pick<AgentOptions, "hasRules" | "listeners">> & { readonly stateDirectory?: string } = {},
 ): AgentRig {
-  const local = {
-    env: { FELIX_FELIXHOSTNAME: "h", FELIX_MTUFILE: "none", FELIX_ENDPOINTSTATUSPATHPREFIX: "none", ...env },
-    fileText: undefined,
-    fileName: "felix.cfg",
-  };
+  const local = readLocalSettings({
+    env: {
+      FELIX_FELIXHOSTNAME: "h",
+      FELIX_MTUFILE: "none",
+      FELIX_ENDPOINTSTATUSPATHPREFIX: "none",
+      FELIX_STATEDIR: more.stateDirectory ?? "none",
+      ...env,
+    },
+    configFile: "/dev/null",
+  });
   const clock = new ManualClock();
   const health = new HealthAggregator(clock);
   const metrics = createMetrics();
@@ -140,11 +152,10 @@ export function agentRig(
   };
   const { stateDirectory, ...options } = more;
   const directory = stateDirectory ?? "";
-  const agent = createAgent({
+  const agent = new Agent({
     ...options,
     state: directory === "" ? undefined : new StateStore({ directory, hostname: "h", clock, logger }),
-    config: loadFelixConfig(local).values,
-    local,
+    settings: new EffectiveSettings(local, logger),
     source: (given) => {
       callbacks = given;
       return {
@@ -159,7 +170,7 @@ export function agentRig(
         report: () => state.report,
       };
     },
-    startDataplane: ({ settings }, events) =>
+    startDataplane: (settings, events) =>
       start === undefined ? dataplane.start(settings, events) : start(settings, events, clock),
     clock,
     random: () => 0.5,

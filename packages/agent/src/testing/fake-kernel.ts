@@ -6,10 +6,10 @@ import type { StartDataplane } from "./agent-rig.ts";
 export class FakeKernel {
   readonly nft: FakeNft = new FakeNft();
 
-  readonly start: StartDataplane = (settings, events, clock) =>
+  readonly start: StartDataplane = (config, events, clock) =>
     Promise.resolve(
       createDataplane({
-        settings,
+        config,
         kernel: {
           nft: this.nft,
           routes: {

@@ -1,7 +1,7 @@
 import type { Clock } from "@bulrush/base";
+import { type FelixConfig } from "@bulrush/config";
 import { publishWireguardKey, reconcileTunnelAddresses, takeOverAddress } from "@bulrush/ipam";
 import type { Logger, Metrics } from "@bulrush/service";
-import type { FelixConfig } from "../config/felix-config.ts";
 import { datastoreOf, withDatastoreWriter } from "../source/datastore-writer.ts";
 import { WireguardKeys } from "./wireguard-keys.ts";
 import { MachineArrivals } from "./machine-arrivals.ts";

@@ -1,9 +1,9 @@
 import { Backoff, type CancelTimer, type Clock } from "@bulrush/base";
+import { type FelixConfig } from "@bulrush/config";
 import type { TunnelAddressResult } from "@bulrush/ipam";
 import type { Update } from "@bulrush/model";
 import { hashValue } from "@bulrush/proto";
 import type { Logger, Metrics } from "@bulrush/service";
-import type { FelixConfig } from "../config/felix-config.ts";
 
 export interface TunnelAddressesOptions {
   readonly hostname: string;

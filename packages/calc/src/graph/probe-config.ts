@@ -1,28 +1,18 @@
+import { type ConfigLayer, datastoreLayers, type FelixConfig, felixParametersOf } from "@bulrush/config";
 import { type Update, validateV1 } from "@bulrush/model";
-import type { ConfigUpdate, Encapsulation } from "@bulrush/proto";
-import type { ParametersOf } from "../passthrough/config-batcher.ts";
+import type { Encapsulation } from "@bulrush/proto";
 import { CalcGraph } from "./calc-graph.ts";
 import type { CalcGraphConfig } from "./config.ts";
 
-/** What the contents of a datastore say of the configuration of one host. */
-export interface ProbedConfig {
-  /** False: the datastore says of itself that it is not ready. */
-  readonly isReady: boolean;
-  /** The datastore's settings. */
-  readonly settings: ConfigUpdate;
-  /** What the pools ask for, as far as the probing configuration lets them. */
-  readonly encapsulation: Encapsulation;
-}
-
-/** Whose configuration, and what is known of it. */
-export interface ProbeOptions {
+/** The configuration that a datastore holds for one host. */
+interface SettingsProbe {
   readonly hostname: string;
-  readonly parametersOf: ParametersOf;
-  /** What is known already. Default: nothing. */
-  readonly config?: Partial<CalcGraphConfig>;
+  /** The updates that affect configuration. */
+  readonly inputs: readonly Update[];
+  /** The datastore's ready flag. */
+  readonly isReady: boolean;
+  readonly layers: readonly ConfigLayer[];
 }
-
-const NO_SETTINGS: ConfigUpdate = { msg: "ConfigUpdate", config: new Map(), source_to_raw_config: new Map() };
 
 const NO_ENCAPSULATION: Encapsulation = {
   msg: "Encapsulation",
@@ -32,48 +22,65 @@ const NO_ENCAPSULATION: Encapsulation = {
   no_encap_needed: false,
 };
 
-/**
- * Finds out what to start a graph with, before there is one: takes it from a graph that sees only what matters here, so
- * that layers, selectors and pools are read in one way only. Call it first for the settings, then, with what they say,
- * for the encapsulation. Updates that are not valid do not count.
- */
-export function probeConfig(updates: Iterable<Update>, options: ProbeOptions): ProbedConfig {
-  let isReady = true;
-  let settings = NO_SETTINGS;
-  let encapsulation = NO_ENCAPSULATION;
-  const graph = new CalcGraph({
-    hostname: options.hostname,
-    config: options.config ?? {},
-    parametersOf: options.parametersOf,
-    sink(message) {
-      if (message.msg === "DatastoreNotReady") isReady = false;
-      else if (message.msg === "ConfigUpdate") settings = message;
-      else if (message.msg === "Encapsulation") encapsulation = message;
-    },
-  });
-  graph.onStatusUpdated("resync");
-  graph.onUpdates([...updates].filter(shapesConfig));
-  graph.onStatusUpdated("in-sync");
-  graph.flush();
-  return { isReady, settings, encapsulation };
+/** Extracts a host's settings from the contents of a datastore, before its graph exists. Ignores invalid updates. */
+export function probeSettings(updates: Iterable<Update>, hostname: string): SettingsProbe {
+  const inputs = Iterator.from(updates).filter(affectsConfig).toArray();
+  const { isReady, layers } = runGraph(inputs, hostname, {});
+  return { hostname, inputs, isReady, layers };
 }
 
-/** `config` with what the pools ask for. */
-export function withEncapsulation(
-  config: Partial<CalcGraphConfig>,
-  encapsulation: Encapsulation,
-): Partial<CalcGraphConfig> {
-  return {
+/** Returns the configuration of the host's graph, and the encapsulation that this graph will report first. */
+export function probeGraphConfig(
+  { inputs, hostname }: SettingsProbe,
+  settings: FelixConfig,
+): { readonly graph: Partial<CalcGraphConfig>; readonly encapsulation: Encapsulation } {
+  const config: Partial<CalcGraphConfig> = {
+    routeSource: settings.RouteSource,
+    programClusterRoutes: settings.ProgramClusterRoutes,
+    // Independent of Ipv6Support, which can change without a new graph.
+    wireguardEnabled: settings.WireguardEnabled || settings.WireguardEnabledV6,
+    istioAmbient: settings.IstioAmbientMode === "Enabled",
+    explicitIPIPEnabled: settings.IpInIpEnabled,
+    explicitVXLANEnabled: settings.VXLANEnabled,
+    ...(settings.NetworkingEnabled && {
+      podCidrPools: {
+        vxlan_mode: settings.NetworkingVXLANMode === "CrossSubnet" ? "cross-subnet" : "always",
+        masquerade: settings.NetworkingNATOutgoing,
+      },
+    }),
+  };
+  const { encapsulation } = runGraph(inputs, hostname, config);
+  const graph = {
     ...config,
     ipipEnabled: encapsulation.ipip_enabled,
     vxlanEnabled: encapsulation.vxlan_enabled,
     vxlanEnabledV6: encapsulation.vxlan_enabled_v6,
     noEncapNeeded: encapsulation.no_encap_needed,
   };
+  return { graph, encapsulation };
 }
 
-/** True for what settings come from, where it is valid: the graph trusts what it is given. */
-function shapesConfig({ key, value }: Update): boolean {
+/** Uses a temporary graph, so that node selectors and pools are interpreted in only one place. */
+function runGraph(inputs: readonly Update[], hostname: string, config: Partial<CalcGraphConfig>) {
+  const result = { isReady: true, layers: [] as ConfigLayer[], encapsulation: NO_ENCAPSULATION };
+  const graph = new CalcGraph({
+    hostname,
+    config,
+    parametersOf: felixParametersOf,
+    sink(message) {
+      if (message.msg === "DatastoreNotReady") result.isReady = false;
+      else if (message.msg === "ConfigUpdate") result.layers = datastoreLayers(message.source_to_raw_config);
+      else if (message.msg === "Encapsulation") result.encapsulation = message;
+    },
+  });
+  graph.onStatusUpdated("resync");
+  graph.onUpdates(inputs);
+  graph.onStatusUpdated("in-sync");
+  graph.flush();
+  return result;
+}
+
+function affectsConfig({ key, value }: Update): boolean {
   if (value === undefined) return false;
   switch (key.type) {
     case "GlobalConfig":

@@ -1,12 +1,12 @@
 import type { CalcMessage } from "@bulrush/calc";
-import { renderRuleset } from "@bulrush/dataplane";
+import { dataplaneConfig, renderRuleset } from "@bulrush/dataplane";
 import { formatRuleset } from "@bulrush/nftables";
 import type { ToDataplane } from "@bulrush/proto";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { usageError } from "../errors.ts";
 import { graphInSync } from "../input/graph.ts";
-import { graphConfigFor } from "../input/graph-config.ts";
+import { agentConfigFor } from "../input/graph-config.ts";
 import { FILE_OPTION, readManifestsAloud } from "../input/manifests.ts";
 
 /** bulrushctl render -f PATH --hostname H */
@@ -39,14 +39,16 @@ async function runRender(args: Arguments, io: CommandIo): Promise<number> {
   const hostname = args.need("hostname");
   const settings = parseSettings(args.all("set"));
   const { updates } = await readManifestsAloud(path, io);
+  const { values, graph, errors, warnings } = agentConfigFor(updates, hostname, settings);
+  if (errors.length > 0)
+    throw usageError(`An agent would not start: ${errors.map(({ message }) => message).join("; ")}`);
+  for (const { message } of warnings) await io.err.write(`Warning: ${message}\n`);
   const messages: ToDataplane[] = [];
   const sink = (message: CalcMessage): void => {
     if (isForDataplane(message)) messages.push(message);
   };
-  graphInSync(updates, hostname, sink, graphConfigFor(updates, hostname, settings));
-  // Tells the host's own end of a tunnel from those of others.
-  const all = new Map([...settings, ["FelixHostname", hostname]]);
-  for (const table of renderRuleset(messages, all)) await io.out.write(formatRuleset(table));
+  graphInSync(updates, hostname, sink, graph);
+  for (const table of renderRuleset(messages, dataplaneConfig(values))) await io.out.write(formatRuleset(table));
   return 0;
 }
 

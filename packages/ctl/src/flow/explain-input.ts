@@ -1,20 +1,20 @@
-import type { DataplaneState } from "@bulrush/calc";
-import { felixParametersOf } from "@bulrush/convert";
+import { type DataplaneState, probeSettings } from "@bulrush/calc";
+import { felixParametersOf, loadFelixConfig } from "@bulrush/config";
 import {
   Explainer as FlowExplainer,
   type ExplainerOptions,
+  type FailsafePorts,
   type Flow,
   type FlowText,
   type FlowVerdict,
-  type KnownEnds,
   knownEnds,
+  type KnownEnds,
   targetsOf,
 } from "@bulrush/explain";
 import type { PodResource, Update } from "@bulrush/model";
 import type { World } from "../input/world.ts";
 import { deletedByStaged } from "./deleted-by-staged.ts";
 import { derivedBackends } from "./derived-backends.ts";
-import { failsafePortsOf } from "./failsafe-ports.ts";
 
 /** Answers for flows on one set of manifests, or one datastore. */
 export interface Explainer {
@@ -36,7 +36,7 @@ type FlowTargets = ReturnType<typeof targetsOf> & { readonly note?: string };
 export async function explainerFor({ updates, resources }: Omit<World, "problems">): Promise<Explainer> {
   const options: ExplainerOptions = {
     parametersOf: felixParametersOf,
-    failsafe: await failsafePortsOf(updates),
+    failsafe: failsafePortsOf(updates),
     deletedByStaged: deletedByStaged(resources.map(({ resource }) => resource)),
   };
   const explainer = new FlowExplainer(options);
@@ -56,4 +56,10 @@ export async function explainerFor({ updates, resources }: Omit<World, "problems
     state: explainer.state,
     explain: (flow, full = false) => explainer.explain(flow, full),
   };
+}
+
+/** Returns the failsafe ports of the global FelixConfiguration. */
+function failsafePortsOf(updates: readonly Update[]): FailsafePorts {
+  const { values } = loadFelixConfig({ layers: probeSettings(updates, "").layers });
+  return { inbound: values.FailsafeInboundHostPorts, outbound: values.FailsafeOutboundHostPorts };
 }

@@ -6,7 +6,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seededRandom } from "@bulrush/base";
 import type { CalcMessage } from "@bulrush/calc";
-import { renderRuleset } from "@bulrush/dataplane";
+import { loadFelixConfig } from "@bulrush/config";
+import { dataplaneConfig, renderRuleset } from "@bulrush/dataplane";
 import { convertResources } from "@bulrush/convert";
 import { FakeNft, planTable, Transaction } from "@bulrush/nftables";
 import { graphInSync } from "../input/graph.ts";
@@ -31,7 +32,11 @@ function program(random: () => number): number {
   graphInSync(updates, "host", (message) => messages.push(message));
   const sent = messages.filter((message) => message.msg !== "DatastoreNotReady");
   const transaction = new Transaction();
-  for (const table of renderRuleset(sent, settingsOf(random))) planTable(table, undefined, transaction);
+  for (const table of renderRuleset(
+    sent,
+    dataplaneConfig(loadFelixConfig({ layers: [{ name: "test", values: settingsOf(random) }] }).values),
+  ))
+    planTable(table, undefined, transaction);
   new FakeNft().run(transaction);
   return transaction.operations.length;
 }

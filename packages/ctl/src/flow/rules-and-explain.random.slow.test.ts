@@ -4,8 +4,9 @@ import { test } from "node:test";
 import { inspect } from "node:util";
 import { seededRandom } from "@bulrush/base";
 import type { CalcMessage } from "@bulrush/calc";
+import { loadFelixConfig } from "@bulrush/config";
 import { Explainer, type FlowEnd } from "@bulrush/explain";
-import { type JudgedPacket, PacketJudge, renderRuleset } from "@bulrush/dataplane";
+import { dataplaneConfig, type JudgedPacket, PacketJudge, renderRuleset } from "@bulrush/dataplane";
 import { convertResources } from "@bulrush/convert";
 import { PROTOCOL_NUMBERS } from "@bulrush/model";
 import { graphInSync } from "../input/graph.ts";
@@ -47,7 +48,10 @@ function worldOf(random: () => number, guard: Guard): World {
   const interfaces = new Map<string, string>();
   for (const message of sent)
     if (message.msg === "WorkloadEndpointUpdate") interfaces.set(message.id.workload, message.endpoint.name);
-  const table = renderRuleset(sent, SETTINGS).find(({ family }) => family === "ip");
+  const table = renderRuleset(
+    sent,
+    dataplaneConfig(loadFelixConfig({ layers: [{ name: "test", values: SETTINGS }] }).values),
+  ).find(({ family }) => family === "ip");
   assert.ok(table !== undefined);
   return { explainer, judge: new PacketJudge(table), interfaces };
 }

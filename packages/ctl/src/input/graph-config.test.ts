@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { convertResources } from "@bulrush/convert";
 import type { Resource } from "@bulrush/model";
-import { graphConfigFor } from "./graph-config.ts";
+import { agentConfigFor } from "./graph-config.ts";
 
 const v3 = (kind: string, name: string, spec: unknown): Resource => ({
   apiVersion: "projectcalico.org/v3",
@@ -33,10 +33,10 @@ const rows: readonly [title: string, resources: Resource[], overrides: [string, 
   ],
 ];
 for (const [title, resources, overrides, on] of rows) {
-  test(`graphConfigFor() starts the graph as an agent would, with ${title}`, () => {
+  test(`agentConfigFor() starts the graph as an agent would, with ${title}`, () => {
     const { updates, problems } = convertResources(resources);
     assert.deepEqual(problems, []);
-    const config = graphConfigFor(updates, "h", new Map(overrides));
+    const config = agentConfigFor(updates, "h", new Map(overrides)).graph;
     const names = [
       "ipipEnabled",
       "vxlanEnabled",

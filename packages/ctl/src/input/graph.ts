@@ -1,5 +1,5 @@
 import { CalcGraph, type CalcGraphConfig, type CalcMessage } from "@bulrush/calc";
-import { felixParametersOf } from "@bulrush/convert";
+import { felixParametersOf } from "@bulrush/config";
 import type { Update } from "@bulrush/model";
 
 /** A graph that is in sync with `updates`, after its flush. `sink` gets all messages in the order sent. */

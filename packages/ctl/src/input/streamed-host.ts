@@ -1,7 +1,7 @@
 import { CalcGraph, type CalcMessage } from "@bulrush/calc";
-import { felixParametersOf } from "@bulrush/convert";
+import { felixParametersOf } from "@bulrush/config";
 import type { SyncerCallbacks, SyncStatus, Update } from "@bulrush/model";
-import { graphConfigFor } from "./graph-config.ts";
+import { agentConfigFor } from "./graph-config.ts";
 
 /**
  * One host's graph on a stream, as its agent has it: what comes before in-sync is gathered, for it also decides how the
@@ -41,7 +41,7 @@ export class StreamedHost implements SyncerCallbacks {
       this.#gathered.clear();
       this.#graph = new CalcGraph({
         hostname: this.#hostname,
-        config: graphConfigFor(updates, this.#hostname),
+        config: agentConfigFor(updates, this.#hostname).graph,
         parametersOf: felixParametersOf,
         sink: (message) => void this.#sent.push(message),
       });

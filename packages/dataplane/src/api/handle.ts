@@ -1,4 +1,5 @@
 import type { ToDataplane } from "@bulrush/proto";
+import type { DataplaneConfig } from "../config/dataplane-config.ts";
 import type { DriftReport } from "./drift-report.ts";
 import type { FlowBatch } from "./flow-record.ts";
 import type { DataplaneStatus, FromDataplane } from "./status.ts";
@@ -55,11 +56,8 @@ export interface DataplaneEvents {
 
 /** What {@link startDataplaneWorker} needs. Plain data: it is cloned into the worker. */
 export interface DataplaneWorkerOptions {
-  /**
-   * Settings by their FelixConfiguration names ("InterfacePrefix": "cali"), case-insensitive. The first ConfigUpdate
-   * message, when it comes before anything else, is laid over them.
-   */
-  readonly settings: ReadonlyMap<string, string>;
+  /** Fixed for the life of the dataplane. */
+  readonly config: DataplaneConfig;
   /** Seed of the jitter of timers and retries. Default: random. */
   readonly seed?: number;
 }

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { messageOf, must } from "@bulrush/base";
 import { openRouteConnection } from "@bulrush/netlink";
 import { kernelTests } from "@bulrush/testkit";
-import { parseDataplaneConfig } from "../config/parse-config.ts";
+import { testConfig } from "../testing/config.ts";
 import { KernelLab } from "../testing/kernel-lab.ts";
 import { cleanKernel } from "./clean-kernel.ts";
 
@@ -59,7 +59,7 @@ kernelTests(import.meta.filename, () => {
     kernel.write({ kind: "add-address", address: { device, address: "10.0.0.9/32", scope: "link", protocol: 80 } });
 
     const failures: string[] = [];
-    cleanKernel(parseDataplaneConfig(new Map()).config, {
+    cleanKernel(testConfig(), {
       removed: () => {},
       failed: (item, error) => failures.push(`${item}: ${messageOf(error)}`),
     });

@@ -68,12 +68,6 @@ describe("createDataplane()", () => {
       assert.equal(host.table("ip6"), undefined);
       assert.deepEqual(host.routes.listing(), ["10.65.0.7/32 dev calia proto 3 metric 1024"]);
     });
-
-    it("takes its settings from a ConfigUpdate that comes first", async () => {
-      const config = new Map([["InterfacePrefix", "tap"]]);
-      await host.send(dataplane, { msg: "ConfigUpdate", config, source_to_raw_config: new Map() }, IN_SYNC);
-      assert.equal(host.missing([IN_SYNC], { InterfacePrefix: "tap" }), "");
-    });
   });
 
   describe("messages and marks", () => {

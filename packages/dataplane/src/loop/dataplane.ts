@@ -5,8 +5,7 @@ import { type DriftReport, NOT_READY } from "../api/drift-report.ts";
 import type { DataplaneEvents, InspectableDataplane } from "../api/handle.ts";
 import { NOT_ASSESSED, protectionSummary } from "../api/protection.ts";
 import { type DataplaneStatus, zeroCounters } from "../api/status.ts";
-import { overlay } from "../config/overlay.ts";
-import { parseDataplaneConfig } from "../config/parse-config.ts";
+import type { DataplaneConfig } from "../config/dataplane-config.ts";
 import { repeat } from "../core/repeat.ts";
 import type { Kernel } from "../kernel/kernel.ts";
 import { type ApplyResult, Pipeline } from "./pipeline.ts";
@@ -19,7 +18,7 @@ const MAX_LOGGED_FAILURES = 10;
 
 /** Everything that the loop depends on. With fakes, its behavior is deterministic. */
 interface DataplaneOptions {
-  readonly settings: ReadonlyMap<string, string>;
+  readonly config: DataplaneConfig;
   /** Owned by the caller, who closes it after `stop`. */
   readonly kernel: Kernel;
   readonly clock: Clock;
@@ -160,7 +159,7 @@ class DataplaneLoop implements InspectableDataplane {
 
   #deliver(message: ToDataplane): void {
     this.#counters.messages++;
-    if (this.#state.kind === "idle") this.#start(message);
+    if (this.#state.kind === "idle") this.#start();
     if (!("pipeline" in this.#state)) return;
     const { kind, pipeline } = this.#state;
     pipeline.onUpdate(message);
@@ -168,14 +167,9 @@ class DataplaneLoop implements InspectableDataplane {
     this.#dirty = true;
   }
 
-  #start(first: ToDataplane): void {
-    const { config, problems } = parseDataplaneConfig(
-      overlay(this.#options.settings, first.msg === "ConfigUpdate" ? first.config : new Map()),
-    );
-    for (const { message, name } of problems) this.#options.events.onLog?.("warn", message, { setting: name });
+  #start(): void {
     const pipeline = new Pipeline({
       ...this.#options,
-      config,
       counters: this.#counters,
       signal: this.#abort.signal,
       log: (level, message, fields = {}) => this.#options.events.onLog?.(level, message, fields),

@@ -15,6 +15,7 @@ import type { Kernel } from "../kernel/kernel.ts";
 import { createDataplane } from "../loop/dataplane.ts";
 import { renderRuleset } from "../features/policy/render-ruleset.ts";
 import type { DataplaneStatus, FromDataplane } from "../api/status.ts";
+import { testConfig } from "./config.ts";
 import { FakeFiles } from "./fake-files.ts";
 import { FakeFlows } from "./fake-flows.ts";
 import { FakeNeighbours } from "./fake-neighbours.ts";
@@ -100,7 +101,7 @@ export class FakeHost {
       close: () => undefined,
     };
     return createDataplane({
-      settings: new Map(Object.entries(settings)),
+      config: testConfig(settings),
       kernel,
       clock: this.clock,
       random: () => 0,
@@ -162,7 +163,7 @@ export class FakeHost {
   /** What would have to be written to make the kernel's tables those of `renderRuleset` on these messages: "" is right. */
   missing(messages: readonly ToDataplane[], settings: Readonly<Record<string, string>> = {}): string {
     const transaction = new Transaction();
-    for (const table of renderRuleset(messages, new Map(Object.entries(settings))))
+    for (const table of renderRuleset(messages, testConfig(settings)))
       planTable(table, this.table(table.family), transaction);
     return transaction.operations.map(({ kind }) => kind).join(" ");
   }

@@ -8,6 +8,7 @@ import { openHostKernel } from "../kernel/host-kernel.ts";
 import type { Kernel } from "../kernel/kernel.ts";
 import { createDataplane } from "../loop/dataplane.ts";
 import type { DataplaneStatus } from "../api/status.ts";
+import { testConfig } from "./config.ts";
 
 /** A dataplane on the kernel of the test's own namespace, in the test's thread. */
 export interface KernelDataplane {
@@ -29,7 +30,7 @@ export function startKernelDataplane(settings: Readonly<Record<string, string>> 
   const waiting = new Map<number, () => void>();
   const fatal = Promise.withResolvers<never>();
   const dataplane: DataplaneHandle = createDataplane({
-    settings: new Map(Object.entries(settings)),
+    config: testConfig(settings),
     kernel,
     clock: systemClock({ keepAlive: true }),
     random: testRandom,

@@ -1,8 +1,8 @@
 import { assert } from "@bulrush/base";
 import { formatRule, formatRuleset, type TableState } from "@bulrush/nftables";
 import type { ToDataplane } from "@bulrush/proto";
-import { overlay } from "../config/overlay.ts";
 import { renderRuleset } from "../features/policy/render-ruleset.ts";
+import { testConfig } from "./config.ts";
 import { parseMessage } from "./transcript-message.ts";
 
 /**
@@ -28,7 +28,7 @@ export interface TranscriptBlock {
 export function runTranscript(text: string): TranscriptBlock[] {
   const blocks: TranscriptBlock[] = [];
   const messages: ToDataplane[] = [];
-  let settings: ReadonlyMap<string, string> = new Map();
+  const settings: Record<string, string> = {};
   for (const block of text.trimEnd().split(/\n\n+/)) {
     const [head = "", expected = ""] = block.split("\n----\n");
     const lines = head.split("\n");
@@ -36,8 +36,8 @@ export function runTranscript(text: string): TranscriptBlock[] {
     for (const line of lines) {
       if (line.startsWith("#") || line === "") continue;
       const [command = "", ...words] = line.split(" ");
-      if (command === "setting") settings = overlay(settings, new Map([[words[0] ?? "", words.slice(1).join(" ")]]));
-      else if (command === "show") actual += show(renderRuleset(messages, settings), words);
+      if (command === "setting") settings[words[0] ?? ""] = words.slice(1).join(" ");
+      else if (command === "show") actual += show(renderRuleset(messages, testConfig(settings)), words);
       else messages.push(parseMessage(command, words.join(" ")));
     }
     blocks.push({ head: lines, expected: expected.trimEnd(), actual: actual.trimEnd() });

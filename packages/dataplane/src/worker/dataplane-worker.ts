@@ -13,7 +13,7 @@ const tell = (message: FromWorker): void => port.postMessage(message);
 
 const kernel = openHostKernel();
 const dataplane = createDataplane({
-  settings: options.settings,
+  config: options.config,
   kernel,
   clock: systemClock({ keepAlive: true }),
   random: options.seed === undefined ? Math.random : seededRandom(options.seed),

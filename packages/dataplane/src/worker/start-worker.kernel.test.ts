@@ -4,6 +4,7 @@ import { openNftConnection } from "@bulrush/nftables";
 import { kernelTests } from "@bulrush/testkit";
 import type { DataplaneHandle, DataplaneWorkerOptions } from "../api/handle.ts";
 import type { DataplaneStatus, FromDataplane } from "../api/status.ts";
+import { testConfig } from "../testing/config.ts";
 import { IN_SYNC, ipSetDelta, policy, policyId, rule, tier, workload } from "../testing/messages.ts";
 import { startDataplaneWorker } from "./start-worker.ts";
 
@@ -18,7 +19,7 @@ kernelTests(import.meta.filename, () => {
 
   const start = (options: Partial<DataplaneWorkerOptions> = {}): Promise<DataplaneHandle> =>
     startDataplaneWorker(
-      { settings: new Map(), seed: 1, ...options },
+      { config: testConfig(), seed: 1, ...options },
       {
         onStatus: (status) => statuses.push(status),
         onApplied: (sequence) => onApplied(sequence),

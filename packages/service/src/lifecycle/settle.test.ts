@@ -1,9 +1,6 @@
 import assert from "node:assert/strict";
-import { writeFileSync } from "node:fs";
-import { join } from "node:path";
 import { test } from "node:test";
-import { readSettingsFile } from "@bulrush/config";
-import { ManualClock, recordingLogger, tempDirectory } from "@bulrush/testkit";
+import { ManualClock, recordingLogger } from "@bulrush/testkit";
 import { settle } from "./settle.ts";
 
 test("settle() tries every second until the settings are good, and says the same thing once", async () => {
@@ -40,14 +37,4 @@ test("settle() gives nothing when the signal comes first", async () => {
   const settled = settle({ ...options, read: () => ({ problems: ["bad"] }), make: () => 1 });
   controller.abort(new Error("stopped"));
   assert.equal(await settled, undefined);
-});
-
-test("readSettingsFile() takes a missing file for none, and names one that cannot be read", () => {
-  const directory = tempDirectory();
-  const path = join(directory, "a.cfg");
-  assert.deepEqual(readSettingsFile(path), { text: undefined, problems: [] });
-  writeFileSync(path, "A = 1\n");
-  assert.deepEqual(readSettingsFile(path), { text: "A = 1\n", problems: [] });
-  assert.deepEqual(readSettingsFile(join(path, "below")), { text: undefined, problems: [] });
-  assert.match(readSettingsFile(directory).problems[0] ?? "", /^Cannot read ".*": EISDIR/);
 });

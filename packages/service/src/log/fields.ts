@@ -1,4 +1,4 @@
-import { isSecretName, REDACTED } from "@bulrush/config";
+import { isSecretName, REDACTED } from "./redact.ts";
 import type { LogFields } from "./logger.ts";
 
 const MAX_DEPTH = 5;

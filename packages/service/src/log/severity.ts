@@ -1,17 +1,17 @@
+import type { FelixConfig } from "@bulrush/config";
 import type { LogLevel } from "./logger.ts";
 
-/** The words of the settings, as upstream has them. */
-export const LOG_SEVERITIES = ["DEBUG", "INFO", "WARNING", "ERROR", "CRITICAL"] as const;
-
 /** Empty: that output is off. */
-export type LogSeverity = (typeof LOG_SEVERITIES)[number] | "";
+export type LogSeverity = FelixConfig["LogSeverityScreen"];
 
 const LEVELS: Readonly<Record<Exclude<LogSeverity, "">, LogLevel>> = {
+  TRACE: "debug",
   DEBUG: "debug",
   INFO: "info",
   WARNING: "warn",
   ERROR: "error",
   CRITICAL: "fatal",
+  FATAL: "fatal",
 };
 
 /** The level that a severity stands for. */

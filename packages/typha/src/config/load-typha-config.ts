@@ -1,26 +1,15 @@
 import { SYNC_PORT } from "@bulrush/proto";
 import { tryParseSelector } from "@bulrush/selector";
-import { loadConfig, type LoadedConfig } from "@bulrush/config";
+import { type ConfigSources, incompleteTls, loadConfig, type LoadedConfig } from "@bulrush/config";
 import { DEFAULT_SERVER_SETTINGS, type SyncServerSettings } from "../server/settings.ts";
 import type { SyncTlsSettings } from "../server/tls-material.ts";
-import type { TyphaConfig } from "./typha-config.ts";
-import { TYPHA_TABLE } from "./typha-table.ts";
+import { TYPHA_TABLE, type TyphaConfig } from "./typha-table.ts";
 
 /** Clients go by this at most when they wait for the next ping. */
 const MAX_PING_INTERVAL_MS = 600_000;
 
 /** Upstream's path. It may be missing. */
 export const DEFAULT_CONFIG_FILE = "/etc/calico/typha.cfg";
-
-/** The places that settings come from. */
-export interface ConfigSources {
-  readonly env: Readonly<Record<string, string | undefined>>;
-  /** Text of the file; undefined when there is none. */
-  readonly fileText?: string | undefined;
-  readonly fileName?: string;
-  /** Default: `fs.existsSync`. */
-  readonly fileExists?: (path: string) => boolean;
-}
 
 /** Reads all settings: environment, then file, then defaults. Never throws; see `errors` of the result. */
 export function loadTyphaConfig(sources: ConfigSources): LoadedConfig<TyphaConfig> {
@@ -33,17 +22,8 @@ function typhaRules(config: TyphaConfig): readonly string[] {
   return [...tlsRules(config), ...(selector.ok ? [] : [`AgentNodeSelector is invalid: ${selector.error.message}`])];
 }
 
-function tlsRules(config: TyphaConfig): readonly string[] {
-  const files: readonly (readonly [string, string])[] = [
-    ["ServerKeyFile", config.ServerKeyFile],
-    ["ServerCertFile", config.ServerCertFile],
-    ["CAFile", config.CAFile],
-  ];
-  const hasIdentity = config.ClientCN !== "" || config.ClientURISAN !== "";
-  if (!hasIdentity && files.every(([, value]) => value === "")) return [];
-  const missing = files.filter(([, value]) => value === "").map(([name]) => name);
-  if (!hasIdentity) missing.push("ClientCN or ClientURISAN");
-  return missing.length === 0 ? [] : [`TLS needs all of its settings; missing: ${missing.join(", ")}`];
+function tlsRules({ ServerKeyFile, ServerCertFile, CAFile, ClientCN, ClientURISAN }: TyphaConfig): string[] {
+  return incompleteTls({ ServerKeyFile, ServerCertFile, CAFile, "ClientCN or ClientURISAN": ClientCN + ClientURISAN });
 }
 
 /** The TLS of the sync port; undefined when no TLS setting is there. */

@@ -1,8 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { loadTyphaConfig } from "./load-typha-config.ts";
-import type { TyphaConfig } from "./typha-config.ts";
-import { TYPHA_TABLE } from "./typha-table.ts";
+import { TYPHA_TABLE, type TyphaConfig } from "./typha-table.ts";
 
 /** A type of setting: texts that it takes and what they become, and texts that it does not take. */
 interface Type {
@@ -102,7 +101,7 @@ const ROWS: readonly Row[] = [
   ["EtcdKeyFile", FILE, ""],
   ["EtcdCertFile", FILE, ""],
   ["EtcdCaFile", FILE, ""],
-  ["InitialiseDatastore", words(["auto", "always", "never"]), "auto"],
+  ["InitialiseDatastore", words(["auto", "always", "never"], "auto"), "auto"],
   ["LogFilePath", NEW_FILE, "/var/log/calico/typha.log"],
   ["LogSeverityFile", SEVERITY, "INFO"],
   ["LogSeverityScreen", SEVERITY, "INFO"],
@@ -161,7 +160,7 @@ const ROWS: readonly Row[] = [
     words(["none", "kubernetes"], "none"),
     "none",
   ],
-  ["ConnectionLimitBasis", words(["formula", "observed"]), "formula"],
+  ["ConnectionLimitBasis", words(["formula", "observed"], "formula"), "formula"],
   ["ConnectionLevelling", BOOL, true],
   ["ConnectionDropIntervalSecs", SECONDS, 1],
   ["ShutdownTimeoutSecs", SECONDS, 300],
@@ -185,7 +184,10 @@ const TLS_ROWS: readonly Row[] = [
 ];
 
 /** The one whose bad value stops the start; see load-typha-config.test.ts. */
-const DATASTORE_ROW: Row = ["DatastoreType", words(["kubernetes", "etcdv3", "file"]), undefined];
+const DATASTORE_ROW: Row = ["DatastoreType", words(["kubernetes", "etcdv3", "file"]), ""];
+
+/** Settings whose default would drop TLS or widen access. */
+const CRITICAL = /^(Etcd.*|Server(Host|.*File)|CAFile|PrometheusMetrics(Host|ClientAuth))$/;
 
 const load = (name: string, text: string): ReturnType<typeof loadTyphaConfig> =>
   loadTyphaConfig({ env: { [`TYPHA_${name.toUpperCase()}`]: text }, fileExists: (path) => path !== "/missing" });
@@ -204,10 +206,11 @@ for (const [name, { takes, refuses, none }, fallback] of [...ROWS, ...TLS_ROWS])
       assert.deepEqual([...rejected], [], text);
     }
     for (const text of refuses) {
-      const { values, rejected, warnings } = load(name, text);
+      const { values, rejected, warnings, errors } = load(name, text);
       assert.deepEqual(values[name], fallback, text);
       assert.deepEqual([...rejected], [name], text);
-      assert.match(warnings[0]?.message ?? "", new RegExp(`^TYPHA_${name.toUpperCase()}: .* is used$`), text);
+      const [problem] = CRITICAL.test(name) ? errors : warnings;
+      assert.match(problem?.message ?? "", new RegExp(`^TYPHA_${name.toUpperCase()}: `), text);
     }
     for (const text of ["none", "NONE", "None"]) assert.deepEqual(load(name, text).values[name], none, text);
   });

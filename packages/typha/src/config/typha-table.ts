@@ -1,99 +1,32 @@
-import { CLIENT_AUTH_MODES, LOG_SEVERITIES, type LogSeverity } from "@bulrush/service";
 import {
-  authority,
   bool,
-  type ConfigTable,
-  defineConfig,
-  endpointList,
-  file,
+  commonSettings,
+  existingFile,
   host,
   int,
   oneOf,
-  optional,
-  type Parameter,
   port,
   seconds,
+  type SettingsTable,
+  severity,
   text,
+  type ValuesOf,
 } from "@bulrush/config";
-import type { TyphaConfig } from "./typha-config.ts";
 
-function severity(doc: string, more: { readonly noEffect?: string } = {}): Parameter<LogSeverity> {
-  return { type: oneOf(LOG_SEVERITIES), default: "INFO", doc, ...more };
-}
+/** The parsed settings of a Typha process. Times are in seconds. */
+export type TyphaConfig = ValuesOf<typeof TYPHA_TABLE>;
 
-function certificate(doc: string): Parameter<string> {
-  return { type: file({ mustExist: true }), default: "", doc };
-}
-
-/** Every setting, in the order of the reference. */
-export const TYPHA_TABLE: ConfigTable<TyphaConfig> = defineConfig<TyphaConfig>({
-  DatastoreType: {
-    type: optional(oneOf(["kubernetes", "etcdv3", "file"] as const)),
-    default: undefined,
-    doc: "Where resources are read from. Unset: `DATASTORE_TYPE`; else `file` if `BULRUSH_DATASTORE_DIR` is set, `etcdv3` if `ETCD_ENDPOINTS` is, else `kubernetes`.",
-    dieOnFail: true,
-    nonZero: true,
-  },
-  EtcdAddr: {
-    type: authority(),
-    default: "127.0.0.1:2379",
-    doc: "Used when EtcdEndpoints is empty.",
-  },
-  EtcdScheme: {
-    type: oneOf(["http", "https"] as const),
-    default: "http",
-    doc: "Goes with EtcdAddr.",
-  },
-  EtcdEndpoints: { type: endpointList(), default: [], doc: "Overrides EtcdAddr and EtcdScheme." },
-  EtcdKeyFile: certificate("Key of the client certificate for etcd."),
-  EtcdCertFile: certificate("Client certificate for etcd."),
-  EtcdCaFile: certificate("CA of etcd's certificate."),
+/** Every setting, in the order of the reference. Typha reads them once, from the environment and the file. */
+export const TYPHA_TABLE = {
+  ...commonSettings({ logFile: "/var/log/calico/typha.log", healthPort: 9098, metricsPort: 9093 }),
   InitialiseDatastore: {
-    type: oneOf(["auto", "always", "never"] as const),
+    type: oneOf(["auto", "always", "never"]),
     default: "auto",
     doc: "Whether ClusterInformation and the tiers are created at the start where they are missing: tried once (not being allowed to is fine; never in a directory, which needs neither), until it works, or not at all.",
   },
 
-  LogFilePath: {
-    type: file({ mustExist: false }),
-    default: "/var/log/calico/typha.log",
-    doc: "File of the log; `none`: no file.",
-    dieOnFail: true,
-  },
-  LogSeverityFile: severity("Least severity that goes to the file; `none`: nothing does."),
-  LogSeverityScreen: severity("Least severity that goes to standard output; `none`: nothing does."),
-  LogSeveritySys: severity("Least severity that goes to syslog.", { noEffect: "syslog is not written to" }),
-  EarlyLogSeverityScreen: {
-    type: oneOf(LOG_SEVERITIES),
-    default: "",
-    doc: "Least severity on standard output until the settings are read. Unset: LogSeverityScreen.",
-  },
-  DebugDisableLogDropping: {
-    type: bool(),
-    default: false,
-    doc: "A blocked log output makes the process wait instead of dropping lines.",
-  },
-
-  HealthEnabled: { type: bool(), default: false, doc: "Serve `/liveness` and `/readiness`." },
-  HealthHost: { type: host(), default: "localhost", doc: "Address of the health server; `none`: all." },
-  HealthPort: { type: port(), default: 9098, doc: "Port of the health server." },
-  PrometheusMetricsEnabled: { type: bool(), default: false, doc: "Serve `/metrics`." },
-  PrometheusMetricsHost: { type: host(), default: "", doc: "Address of the metrics server; unset: all." },
-  PrometheusMetricsPort: { type: port(), default: 9093, doc: "Port of the metrics server." },
-  PrometheusGoMetricsEnabled: { type: bool(), default: true, doc: "Metrics of the runtime." },
-  PrometheusProcessMetricsEnabled: { type: bool(), default: true, doc: "Metrics of the process." },
-  PrometheusMetricsKeyFile: {
-    type: text(),
-    default: "",
-    doc: "Key of the metrics server; with it, metrics are HTTPS.",
-  },
-  PrometheusMetricsCertFile: { type: text(), default: "", doc: "Certificate of the metrics server." },
-  PrometheusMetricsCAFile: { type: text(), default: "", doc: "CA of the scrapers' certificates." },
-  PrometheusMetricsClientAuth: {
-    type: oneOf(CLIENT_AUTH_MODES),
-    default: "NoClientCert",
-    doc: "What certificate a scraper must have.",
-  },
+  LogSeveritySys: { type: severity, default: "INFO", doc: "", noEffect: "there is no syslog output" },
+  EarlyLogSeverityScreen: { type: severity, doc: "Log level until the settings are read; defaults to the screen's." },
 
   SnapshotCacheMaxBatchSize: { type: int({ min: 1 }), default: 100, doc: "KVs in a breadcrumb at most." },
   ResumeMaxBytes: {
@@ -135,15 +68,14 @@ export const TYPHA_TABLE: ConfigTable<TyphaConfig> = defineConfig<TyphaConfig>({
   },
   ServerHandshakeTimeoutSecs: { type: seconds(), default: 10, doc: "Time for TLS, upgrade and hello together." },
   ServerWriteTimeoutSecs: { type: seconds(), default: 120, doc: "A write that takes longer ends the connection." },
-  ServerHost: { type: host(), default: "", doc: "Address of the sync server; unset: all." },
+  ServerHost: { type: host(), critical: true, doc: "Address of the sync server; unset: all." },
   ServerPort: { type: port(), default: 0, doc: "Port of the sync server; 0 is 5473." },
-  ServerKeyFile: certificate("Key of the server certificate."),
-  ServerCertFile: certificate("Certificate of the sync server."),
-  CAFile: certificate("CA that client certificates must chain to."),
-  ClientCN: { type: text(), default: "", doc: "Common name that a client certificate must have." },
+  ServerKeyFile: { type: existingFile(), critical: true, doc: "Key of the server certificate." },
+  ServerCertFile: { type: existingFile(), critical: true, doc: "Certificate of the sync server." },
+  CAFile: { type: existingFile(), critical: true, doc: "CA that client certificates must chain to." },
+  ClientCN: { type: text(), doc: "Common name that a client certificate must have." },
   ClientURISAN: {
     type: text(),
-    default: "",
     doc: "URI that must be among a client certificate's alternative names. With ClientCN too, either suffices.",
   },
 
@@ -160,7 +92,6 @@ export const TYPHA_TABLE: ConfigTable<TyphaConfig> = defineConfig<TyphaConfig>({
   },
   ConsoleDir: {
     type: text(),
-    default: "",
     doc: "Directory of the built console, which the admin API then serves at `/`; unset: none.",
   },
   StaleAfterSecs: {
@@ -172,12 +103,12 @@ export const TYPHA_TABLE: ConfigTable<TyphaConfig> = defineConfig<TyphaConfig>({
   MaxConnectionsUpperLimit: { type: int({ min: 1 }), default: 10_000, doc: "More streams than this are rejected." },
   MaxConnectionsLowerLimit: { type: int({ min: 1 }), default: 400, doc: "The worked-out limit is never below this." },
   ConnectionRebalancingMode: {
-    type: oneOf(["none", "kubernetes"] as const),
+    type: oneOf(["none", "kubernetes"]),
     default: "none",
     doc: "`kubernetes`: a limit is worked out from the numbers of ready Typhas and of nodes, and streams above it are handed over to the others. `none`: only MaxConnectionsUpperLimit holds.",
   },
   ConnectionLimitBasis: {
-    type: oneOf(["formula", "observed"] as const),
+    type: oneOf(["formula", "observed"]),
     default: "formula",
     doc: "How many streams a node is counted with: `formula`: as many as Typha serves; `observed`: what there are on all Typhas.",
   },
@@ -207,8 +138,7 @@ export const TYPHA_TABLE: ConfigTable<TyphaConfig> = defineConfig<TyphaConfig>({
   K8sPortName: { type: text(), default: "calico-typha", doc: "Port of Typha's Service." },
 
   DebugMemoryProfilePath: {
-    type: file({ mustExist: false }),
-    default: "",
+    type: text("path"),
     doc: "Where SIGUSR1 writes a heap snapshot, which a browser's developer tools read (`.heapsnapshot`); `<timestamp>` in it becomes the local time. Nobody is served while it is written: some seconds for a big cache.",
   },
   DebugHost: {
@@ -218,4 +148,4 @@ export const TYPHA_TABLE: ConfigTable<TyphaConfig> = defineConfig<TyphaConfig>({
     noEffect: "there is no Go profiler",
   },
   DebugPort: { type: port(), default: 0, doc: "Port of the profiler.", noEffect: "there is no Go profiler" },
-});
+} satisfies SettingsTable;

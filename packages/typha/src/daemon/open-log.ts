@@ -1,5 +1,5 @@
 import { createLogger, logLevelOf, type RootLogger } from "@bulrush/service";
-import type { TyphaConfig } from "../config/typha-config.ts";
+import type { TyphaConfig } from "../config/typha-table.ts";
 
 /** What stands in each log line as the program. */
 export const PROGRAM = "bulrush-typha";

@@ -5,10 +5,10 @@ import {
   withEtcdSettings,
 } from "@bulrush/datastore";
 import type { TriedSettings } from "@bulrush/service";
-import { readSettingsFile } from "@bulrush/config/node";
+import { readLocalSources } from "@bulrush/config/node";
 import type { LoadedConfig } from "@bulrush/config";
 import { DEFAULT_CONFIG_FILE, loadTyphaConfig } from "../config/load-typha-config.ts";
-import type { TyphaConfig } from "../config/typha-config.ts";
+import type { TyphaConfig } from "../config/typha-table.ts";
 
 export interface ReadSettings extends TriedSettings {
   readonly loaded: LoadedConfig<TyphaConfig>;
@@ -19,10 +19,8 @@ export function readSettings(
   env: Readonly<Record<string, string | undefined>>,
   configFile: string | undefined,
 ): ReadSettings {
-  const fileName = configFile ?? DEFAULT_CONFIG_FILE;
-  const file = readSettingsFile(fileName);
-  const loaded = loadTyphaConfig({ env, fileText: file.text, fileName });
-  return { loaded, problems: [...file.problems, ...loaded.errors.map(({ message }) => message)] };
+  const loaded = loadTyphaConfig(readLocalSources(env, configFile ?? DEFAULT_CONFIG_FILE));
+  return { loaded, problems: loaded.errors.map(({ message }) => message) };
 }
 
 /** The Kubernetes API that has the Service of the servers: the datastore's, if it is one. */
@@ -54,7 +52,7 @@ export function datastoreConfig(
   return datastoreConfigFromEnvironment(
     {
       ...filled,
-      ...(DatastoreType !== undefined && { TYPHA_DATASTORETYPE: DatastoreType }),
+      ...(DatastoreType !== "" && { TYPHA_DATASTORETYPE: DatastoreType }),
     },
     "TYPHA_",
   );

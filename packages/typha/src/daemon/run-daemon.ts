@@ -13,7 +13,7 @@ import {
   startMetrics,
   waitForSlowAddresses,
 } from "@bulrush/service";
-import type { TyphaConfig } from "../config/typha-config.ts";
+import type { TyphaConfig } from "../config/typha-table.ts";
 import { createTypha } from "../create-typha.ts";
 import { VERSION } from "../version.ts";
 import { writeHeapProfileOnSignal } from "./heap-profile.ts";
@@ -83,7 +83,7 @@ export async function runDaemon(options: DaemonOptions): Promise<number> {
   const { logger, datastore } = settled.made;
   const config = loaded.values;
   shutdown.onStop("log", () => logger.flush());
-  for (const warning of loaded.warnings) logger.warn("Setting", { ...warning });
+  for (const warning of loaded.warnings) logger.warn("Ignoring setting", { ...warning });
   const settings = Object.fromEntries(
     [...loaded.origins].map(([name, { source, text }]) => [name, `${text} (${source})`]),
   );

@@ -2,7 +2,7 @@ import type { Clock } from "@bulrush/base";
 import type { DatastoreWriter } from "@bulrush/datastore";
 import type { Logger, Metrics } from "@bulrush/service";
 import { syncTlsSettings } from "../config/load-typha-config.ts";
-import type { TyphaConfig } from "../config/typha-config.ts";
+import type { TyphaConfig } from "../config/typha-table.ts";
 import type { ClientSession } from "../server/client-session.ts";
 import type { ServerMetrics } from "../server/server-metrics.ts";
 import { askLoad } from "./ask-load.ts";

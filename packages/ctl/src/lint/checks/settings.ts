@@ -1,12 +1,9 @@
 import { nearestName } from "@bulrush/base";
+import { FELIX_FIELDS, felixParametersOf, requestsUnsupported } from "@bulrush/config";
 import type { ManifestResource } from "@bulrush/convert";
-import { FELIX_CONFIGURATION_DEFAULTS, FELIX_FIELDS, felixWithoutEffect, isObject } from "@bulrush/model";
+import { isObject } from "@bulrush/model";
 import type { LintContext } from "../context.ts";
 import type { Warning } from "../warning.ts";
-
-const FIELDS: ReadonlyMap<string, string> = new Map(
-  [...FELIX_FIELDS.values()].map(({ field, parameter }) => [field, parameter]),
-);
 
 /** Settings of agents that are misspelt, and those that ask for what is not there. */
 export function* settingWarnings({ resources }: LintContext): Iterable<Warning> {
@@ -15,23 +12,18 @@ export function* settingWarnings({ resources }: LintContext): Iterable<Warning> 
 
 function* warningsOf(entry: ManifestResource): Iterable<Warning> {
   const { spec } = entry.resource;
-  for (const [name, value] of Object.entries(isObject(spec) ? spec : {})) {
+  const texts = felixParametersOf({ spec });
+  for (const name of Object.keys(isObject(spec) ? spec : {})) {
+    if (name === "nodeSelector") continue;
     const field = `spec.${name}`;
-    const parameter = FIELDS.get(name);
-    if (parameter === undefined) {
-      const near = nearestName(name, FIELDS.keys());
+    const setting = FELIX_FIELDS.get(name);
+    if (setting === undefined) {
+      const near = nearestName(name, FELIX_FIELDS.keys());
       const message = `There is no such setting, and it does nothing${near === undefined ? "" : `; is "${near}" meant?`}`;
       yield { code: "unknown-setting", entry, field, message };
       continue;
     }
-    const reason = felixWithoutEffect(parameter);
-    const isFilledIn = FELIX_CONFIGURATION_DEFAULTS[name] === value;
-    if (reason === undefined || isFilledIn || asksForNothing(value)) continue;
-    yield { code: "setting-without-effect", entry, field, message: `It has no effect here: ${reason}` };
+    if (!requestsUnsupported(setting, texts.get(setting.name) ?? "")) continue;
+    yield { code: "setting-without-effect", entry, field, message: `It has no effect here: ${setting.noEffect}` };
   }
-}
-
-/** Said, and off: nobody counts on it. */
-function asksForNothing(value: unknown): boolean {
-  return [undefined, null, false, "", 0, "Disabled", "Off", "None"].includes(value as never);
 }

@@ -2,11 +2,11 @@ import assert from "node:assert/strict";
 import { beforeEach, describe, it } from "node:test";
 import type { Link, Route } from "@bulrush/netlink";
 import type { FromDataplane } from "../../api/status.ts";
-import { parseDataplaneConfig } from "../../config/parse-config.ts";
 import type { Reconciler } from "../../core/reconciler.ts";
 import { WorkloadEndpoints } from "../../core/workload-endpoints.ts";
 import { Interfaces } from "../../kernel/interfaces.ts";
 import { partialKernel, runApply } from "../../testing/apply.ts";
+import { testConfig } from "../../testing/config.ts";
 import { FakeFiles } from "../../testing/fake-files.ts";
 import { FakeRoutes } from "../../testing/fake-routes.ts";
 import { FakeSysctls } from "../../testing/fake-sysctls.ts";
@@ -28,7 +28,7 @@ describe("endpoint settings and status", () => {
   let warnings: string[];
 
   const setUp = (settings: Record<string, string> = {}): void => {
-    const { config } = parseDataplaneConfig(new Map(Object.entries(settings)));
+    const config = testConfig(settings);
     endpoints = new WorkloadEndpoints();
     interfaces = new Interfaces();
     managers = new RulesetManagers({ config, endpoints, interfaces, log: () => undefined });

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { ToDataplane } from "@bulrush/proto";
+import { testConfig } from "../../testing/config.ts";
 import { hostEndpoint, ipSet, policy, policyId, profile, rule, tier, workload } from "../../testing/messages.ts";
 import { renderRuleset } from "../policy/render-ruleset.ts";
 import { type JudgedPacket, type Judgement, PacketJudge } from "./packet-evaluator.ts";
@@ -34,7 +35,8 @@ function judge(
     workload("a", { profile_ids: ["open"], tiers: [tier("default", [P])], ...fields }),
   ];
   const family = packet.family ?? 4;
-  const table = renderRuleset(messages).find((one) => one.family === (family === 4 ? "ip" : "ip6")) ?? assert.fail();
+  const table =
+    renderRuleset(messages, testConfig()).find((one) => one.family === (family === 4 ? "ip" : "ip6")) ?? assert.fail();
   return new PacketJudge(table).judge({ ...PACKET, ...packet }, [["filter-FORWARD"]]);
 }
 
@@ -122,7 +124,7 @@ describe("PacketJudge", () => {
       policy(policyId("gnp/q"), [rule("allow", { protocol: TCP, dst_ports: ports(7000) })], []),
       hostEndpoint("eth0", { name: "eth0", tiers: [tier("default", [policyId("gnp/q")], [policyId("gnp/q")])] }),
     ];
-    const table = renderRuleset(messages)[0] ?? assert.fail();
+    const table = renderRuleset(messages, testConfig())[0] ?? assert.fail();
     const input = (destinationPort: number): Judgement =>
       new PacketJudge(table).judge({ ...PACKET, outInterface: "", destinationPort }, [
         ["mangle-PREROUTING"],

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { parseDataplaneConfig } from "../../config/parse-config.ts";
 import { Interfaces } from "../../kernel/interfaces.ts";
 import { runApply } from "../../testing/apply.ts";
+import { testConfig } from "../../testing/config.ts";
 import { FakeFiles } from "../../testing/fake-files.ts";
 import { encapsulation } from "../../testing/messages.ts";
 import { MtuFile } from "./mtu-file.ts";
@@ -13,7 +13,7 @@ const apply = (file: MtuFile, files: FakeFiles) => runApply({ files }, (context)
 
 describe("MtuFile", () => {
   const setUp = (settings: Record<string, string> = {}) => {
-    const { config } = parseDataplaneConfig(new Map(Object.entries({ MTUFile: PATH, ...settings })));
+    const config = testConfig({ MTUFile: PATH, ...settings });
     const interfaces = new Interfaces();
     const link = (name: string, mtu: number, up = true): void =>
       interfaces.put(name, { name, index: 2, up, mtu, addresses: new Set() });

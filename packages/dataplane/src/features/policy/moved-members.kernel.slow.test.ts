@@ -5,11 +5,11 @@ import { type NftConnection, openNftConnection } from "@bulrush/nftables";
 import type { ToDataplane } from "@bulrush/proto";
 import { kernelTests } from "@bulrush/testkit";
 import { zeroCounters } from "../../api/status.ts";
-import { parseDataplaneConfig } from "../../config/parse-config.ts";
 import { WorkloadEndpoints } from "../../core/workload-endpoints.ts";
 import { Interfaces } from "../../kernel/interfaces.ts";
 import { RulesetProgrammer } from "../../kernel/nftables/ruleset-programmer.ts";
 import { planQuietly, planTakeover, standbyOf } from "../../kernel/nftables/table-swap.ts";
+import { testConfig } from "../../testing/config.ts";
 import { KernelLab } from "../../testing/kernel-lab.ts";
 import { ipSet, ipSetDelta, policy, policyId, profile, rule, tier, workload } from "../../testing/messages.ts";
 import { RulesetManagers } from "./managers/ruleset-managers.ts";
@@ -60,7 +60,7 @@ kernelTests(import.meta.filename, () => {
       lab.run(`ip neigh replace ${address} lladdr ${lab.macOf(name ?? "")} dev cali${name} nud permanent`);
     }
     nft = openNftConnection();
-    const { config } = parseDataplaneConfig(new Map());
+    const config = testConfig();
     const interfaces = new Interfaces();
     managers = new RulesetManagers({ config, endpoints, interfaces, log: () => assert.fail("bad member") });
     programmer = new RulesetProgrammer({

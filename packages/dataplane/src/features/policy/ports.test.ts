@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { DataplaneRule } from "@bulrush/proto";
+import { testConfig } from "../../testing/config.ts";
 import { ipSet, policy, policyId, rule, tier, workload } from "../../testing/messages.ts";
 import { type JudgedPacket, PacketJudge } from "../flow-recheck/packet-evaluator.ts";
 import { renderRuleset } from "./render-ruleset.ts";
@@ -18,7 +19,7 @@ const isNamed = (protocol: Protocol, port: number): boolean =>
 /** Whether a packet into the pod is let through by the one rule. */
 function allows(fields: Partial<DataplaneRule>): (packet: Partial<JudgedPacket>) => boolean {
   const messages = [NAMED, policy(P, [rule("allow", fields)]), workload("a", { tiers: [tier("default", [P])] })];
-  const judge = new PacketJudge(renderRuleset(messages)[0] ?? assert.fail());
+  const judge = new PacketJudge(renderRuleset(messages, testConfig())[0] ?? assert.fail());
   const plain: JudgedPacket = {
     family: 4,
     inInterface: "eth0",

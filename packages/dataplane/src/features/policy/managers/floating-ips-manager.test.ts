@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { ToDataplane } from "@bulrush/proto";
+import { testConfig } from "../../../testing/config.ts";
 import { renderRuleset } from "../render-ruleset.ts";
 import { workload } from "../../../testing/messages.ts";
 
@@ -14,7 +15,7 @@ const pod = (name: string, orchestrator: string, external: string, internal: str
 
 /** "external > internal" of each rule of the chain that translates destinations. */
 function translations(setting: string, ...messages: readonly ToDataplane[]): string[] {
-  const [table] = renderRuleset(messages, new Map([["FloatingIPs", setting]]));
+  const [table] = renderRuleset(messages, testConfig({ FloatingIPs: setting }));
   return (table?.chains.get("nat-cali-fip-dnat")?.rules ?? []).map(({ statements }) => {
     let [external, internal] = ["", ""];
     for (const one of statements)

@@ -4,9 +4,9 @@ import { isDeepStrictEqual } from "node:util";
 import { formatRule } from "@bulrush/nftables";
 import type { DataplaneRule, ToDataplane } from "@bulrush/proto";
 import type { Log } from "../../../api/handle.ts";
-import { parseDataplaneConfig } from "../../../config/parse-config.ts";
 import { WorkloadEndpoints } from "../../../core/workload-endpoints.ts";
 import { Interfaces } from "../../../kernel/interfaces.ts";
+import { testConfig } from "../../../testing/config.ts";
 import { policy, policyId, rule, tier, workload } from "../../../testing/messages.ts";
 import { WORLD } from "../../../testing/small-world.ts";
 import { RenderGuard } from "./render-guard.ts";
@@ -20,7 +20,7 @@ describe("RenderGuard", () => {
   const setUp = () => {
     const reported: unknown[] = [];
     const endpoints = new WorkloadEndpoints();
-    const { config } = parseDataplaneConfig(new Map());
+    const config = testConfig();
     const log: Log = (_level, _message, fields) => reported.push(fields?.["object"]);
     const managers = new RulesetManagers({ config, endpoints, interfaces: new Interfaces(), log });
     /** Returns the rules of every chain of both families after these messages. */

@@ -1,6 +1,7 @@
 import { type Family, parseCidr } from "@bulrush/ip";
 import type { ChainState, RuleState, Statement } from "@bulrush/nftables";
-import type { DataplaneConfig, FailsafePort } from "../../../config/dataplane-config.ts";
+import type { DataplaneConfig } from "../../../config/dataplane-config.ts";
+import type { FailsafePort } from "@bulrush/config";
 import { chain, commented, type Layer, rule } from "./layer.ts";
 import { ACCEPT, address, COUNTER, equals, icmpv6Types, inNet, meta, port, type Side, verdict } from "./statements.ts";
 import { CHAIN } from "./topology.ts";

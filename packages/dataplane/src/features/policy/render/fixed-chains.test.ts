@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { BaseChain } from "@bulrush/nftables";
 import type { ToDataplane } from "@bulrush/proto";
+import { testConfig } from "../../../testing/config.ts";
 import { encapsulation, hostEndpoint, tunnelEnd, workload } from "../../../testing/messages.ts";
 import { renderRuleset } from "../render-ruleset.ts";
 
@@ -35,7 +36,7 @@ const WORLD: readonly ToDataplane[] = [
 ];
 
 function baseChains(messages: readonly ToDataplane[], table: string): Record<string, BaseChain> {
-  const tables = renderRuleset(messages, new Map([["FloatingIPs", "Enabled"]]));
+  const tables = renderRuleset(messages, testConfig({ FloatingIPs: "Enabled" }));
   const found = tables.find(({ family, name }) => `${family} ${name}` === table);
   const chains = [...(found?.chains.values() ?? [])];
   return Object.fromEntries(chains.flatMap(({ base, name }) => (base === undefined ? [] : [[name, base]])));

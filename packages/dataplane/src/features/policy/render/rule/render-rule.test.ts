@@ -3,13 +3,13 @@ import { it } from "node:test";
 import type { Family } from "@bulrush/ip";
 import { ruleKey } from "@bulrush/nftables";
 import type { DataplaneRule, RuleProtocol } from "@bulrush/proto";
-import { parseDataplaneConfig } from "../../../../config/parse-config.ts";
 import { rule } from "../../../../testing/messages.ts";
 import { renderRules, type RuleContext } from "./render-rule.ts";
 import { ruleMatch } from "./rule-match.ts";
 import fc from "fast-check";
+import { testConfig } from "../../../../testing/config.ts";
 
-const { config } = parseDataplaneConfig(new Map([["LogActionRateLimit", "5/minute"]]));
+const config = testConfig({ LogActionRateLimit: "5/minute" });
 
 function context(family: Family): RuleContext {
   const owner = { kind: "profile", name: "p" } as const;

@@ -1,13 +1,10 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { parseDataplaneConfig } from "./parse-config.ts";
+import { testConfig } from "../testing/config.ts";
 
-const parse = (settings: Record<string, string>) => parseDataplaneConfig(new Map(Object.entries(settings)));
-
-describe("parseDataplaneConfig()", () => {
+describe("dataplaneConfig()", () => {
   it("gives the documented defaults when nothing is set", () => {
-    const { config, problems } = parse({});
-    assert.deepEqual(problems, []);
+    const config = testConfig({});
     assert.deepEqual(config.interfacePrefixes, ["cali"]);
     assert.equal(config.endpointToHostAction, "DROP");
     assert.equal(config.filterAllowAction, "ACCEPT");
@@ -32,7 +29,7 @@ describe("parseDataplaneConfig()", () => {
   });
 
   it("has the failsafe ports of the reference system when none are set", () => {
-    const { config } = parse({});
+    const config = testConfig({});
     const text = (ports: typeof config.failsafeInbound) => ports.map(({ port, protocol }) => `${protocol}:${port}`);
     assert.deepEqual(text(config.failsafeInbound), [
       "tcp:22",
@@ -51,14 +48,6 @@ describe("parseDataplaneConfig()", () => {
     );
   });
 
-  it("names WireGuard that RouteSyncDisabled keeps off, of either family", () => {
-    const named = (settings: Record<string, string>): string[] => parse(settings).problems.map(({ name }) => name);
-    assert.deepEqual(named({ RouteSyncDisabled: "true" }), []);
-    assert.deepEqual(named({ WireguardEnabled: "true", WireguardEnabledV6: "true" }), []);
-    assert.deepEqual(named({ RouteSyncDisabled: "true", WireguardEnabled: "true" }), ["WireguardEnabled"]);
-    assert.deepEqual(named({ RouteSyncDisabled: "true", WireguardEnabledV6: "true" }), ["WireguardEnabledV6"]);
-  });
-
   it("reads the DSCP of an ambient mesh by number and by name", () => {
     for (const [text, dscp] of [
       ["", 23],
@@ -67,18 +56,17 @@ describe("parseDataplaneConfig()", () => {
       ["AF41", 34],
       ["none", 0],
     ] as const)
-      assert.equal(parse({ IstioDSCPMark: text }).config.ambientDscp, dscp, text);
+      assert.equal(testConfig({ IstioDSCPMark: text }).ambientDscp, dscp, text);
   });
 
   it("takes names and words in any case", () => {
-    const { config, problems } = parse({ INTERFACEPREFIX: "cali, tap", defaultendpointtohostaction: "accept" });
-    assert.deepEqual(problems, []);
+    const config = testConfig({ INTERFACEPREFIX: "cali, tap", defaultendpointtohostaction: "accept" });
     assert.deepEqual(config.interfacePrefixes, ["cali", "tap"]);
     assert.equal(config.endpointToHostAction, "ACCEPT");
   });
 
   it("hands out mark bits from the lowest bit of the mask", () => {
-    assert.deepEqual(parse({ NftablesMarkMask: "0xf0000010" }).config.marks, {
+    assert.deepEqual(testConfig({ NftablesMarkMask: "0xf0000010" }).marks, {
       accept: 0x10,
       pass: 0x10000000,
       drop: 0x20000000,
@@ -88,7 +76,7 @@ describe("parseDataplaneConfig()", () => {
   });
 
   it("reads failsafe ports with networks, and an empty list from none", () => {
-    const { config } = parse({
+    const config = testConfig({
       FailsafeInboundHostPorts: "tcp:10.0.0.0/8:22, udp:68,443,tcp:[fd00::/8]:22",
       FailsafeOutboundHostPorts: "none",
     });
@@ -101,40 +89,13 @@ describe("parseDataplaneConfig()", () => {
     assert.deepEqual(config.failsafeOutbound, []);
   });
 
-  const bad: readonly (readonly [name: string, text: string])[] = [
-    ["InterfacePrefix", "has space"],
-    ["NftablesMarkMask", "0xf"],
-    ["NftablesMarkMask", "red"],
-    ["DefaultEndpointToHostAction", "maybe"],
-    ["VXLANPort", "70000"],
-    ["Ipv6Support", "perhaps"],
-    ["FailsafeInboundHostPorts", "tcp:99999"],
-    ["FailsafeInboundHostPorts", "tcp:10.0.0.300/8:22"],
-    ["LogActionRateLimit", "0/second"],
-    ["LogActionRateLimit", "10000/day"],
-    ["LogActionRateLimit", "5/week"],
-    ["IpsetsRefreshInterval", "often"],
-    ["IstioDSCPMark", "64"],
-    ["IstioDSCPMark", "AF14"],
-    ["DeviceRouteSourceAddress", "fd00::1"],
-    ["InterfaceExclude", "/(/"],
-  ];
-  for (const [name, text] of bad)
-    it(`names ${name} and keeps its default, when it is "${text}"`, () => {
-      const { config, problems } = parse({ [name]: text });
-      assert.equal(problems.length, 1);
-      assert.equal(problems[0]?.name, name);
-      assert.deepEqual(config, parse({}).config);
-    });
-
-  it("takes none for the zero value where there is one, and for a mistake where there is none", () => {
-    const { config, problems } = parse({
+  it("takes none for the zero value where there is one", () => {
+    const config = testConfig({
       LogPrefix: "none",
       LogActionRateLimit: "none",
       DeviceRouteSourceAddress: "None",
       RouteRefreshInterval: "none",
       Ipv6Support: "none",
-      VXLANPort: "none",
     });
     assert.deepEqual(
       [
@@ -146,12 +107,11 @@ describe("parseDataplaneConfig()", () => {
       ],
       ["", undefined, undefined, 0, false],
     );
-    assert.deepEqual([config.vxlanPort, problems.map(({ name }) => name)], [4789, ["VXLANPort"]]);
   });
 
-  it("reads seconds and durations, and takes zero and less as off", () => {
-    assert.equal(parse({ RouteRefreshInterval: "1m30s" }).config.routeRefreshMs, 90_000);
-    assert.equal(parse({ RouteRefreshInterval: "0.5" }).config.routeRefreshMs, 500);
-    assert.equal(parse({ RouteRefreshInterval: "-1" }).config.routeRefreshMs, 0);
+  it("reads seconds, and takes zero and less as off", () => {
+    assert.equal(testConfig({ RouteRefreshInterval: "90" }).routeRefreshMs, 90_000);
+    assert.equal(testConfig({ RouteRefreshInterval: "0.5" }).routeRefreshMs, 500);
+    assert.equal(testConfig({ RouteRefreshInterval: "-1" }).routeRefreshMs, 0);
   });
 });

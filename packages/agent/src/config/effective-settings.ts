@@ -1,0 +1,87 @@
+import { isDeepStrictEqual } from "node:util";
+import {
+  type ConfigLayer,
+  FELIX_TABLE,
+  type FelixConfig,
+  type LoadedConfig,
+  loadFelixConfig,
+  type ReloadClass,
+  type SettingsTable,
+} from "@bulrush/config";
+import type { Logger } from "@bulrush/service";
+import { AgentError } from "../errors.ts";
+import { SerialQueue } from "../serial-queue.ts";
+import { type LocalSettings, saveLastGood } from "./local-settings.ts";
+
+/** A configuration and its differences from the effective one. The first configuration has no differences. */
+export interface SettingsChange {
+  readonly loaded: LoadedConfig<FelixConfig>;
+  readonly reload: ReadonlySet<ReloadClass>;
+  /** The new value and source of each changed setting, for the log. */
+  readonly changed: Readonly<Record<string, string>>;
+}
+
+/** Merges the local settings with those of the datastore, and remembers the last good values across restarts. */
+export class EffectiveSettings {
+  readonly #local: LocalSettings;
+  readonly #logger: Logger;
+  readonly #saves = new SerialQueue();
+  #committed: LoadedConfig<FelixConfig> | undefined;
+  /** Messages of the current problems. Each is logged once for as long as it persists. */
+  #logged: ReadonlySet<string> = new Set();
+
+  constructor(local: LocalSettings, logger: Logger) {
+    this.#local = local;
+    this.#logger = logger;
+    this.#logProblems(local.loaded);
+  }
+
+  /** The effective settings; only the local ones until the first {@link commit}. */
+  get current(): LoadedConfig<FelixConfig> {
+    return this.#committed ?? this.#local.loaded;
+  }
+
+  /** Loads the settings with the datastore's `layers` and logs new problems. The result is not yet effective. */
+  propose(layers: readonly ConfigLayer[]): SettingsChange {
+    const { sources } = this.#local;
+    const loaded = loadFelixConfig({ ...sources, layers, lastGood: this.#committed?.origins ?? sources.lastGood });
+    this.#logProblems(loaded);
+    const before = (this.#committed ?? loaded).values;
+    const reload = new Set<ReloadClass>();
+    const changed: Record<string, string> = {};
+    for (const [name, setting] of Object.entries(FELIX_TABLE as SettingsTable)) {
+      const key = name as keyof FelixConfig;
+      if (setting.reload === undefined || isDeepStrictEqual(before[key], loaded.values[key])) continue;
+      const origin = loaded.origins.get(name);
+      changed[name] = origin === undefined ? "(default)" : `${origin.text} (${origin.source})`;
+      reload.add(setting.reload);
+    }
+    return { loaded, reload, changed };
+  }
+
+  /** Makes `loaded` effective and saves it in the background. */
+  commit(loaded: LoadedConfig<FelixConfig>): void {
+    const isSaved = isDeepStrictEqual(this.#committed?.origins, loaded.origins);
+    this.#committed = loaded;
+    if (isSaved) return;
+    this.#saves
+      .run(() => saveLastGood(this.current))
+      .catch((error: unknown) => this.#logger.warn("Failed to save the last good settings", { error }));
+  }
+
+  /** Resolves when the committed settings are on disk. */
+  flush(): Promise<void> {
+    return this.#saves.drained();
+  }
+
+  #logProblems({ warnings, errors }: LoadedConfig<FelixConfig>): void {
+    for (const warning of warnings)
+      if (!this.#logged.has(warning.message)) this.#logger.warn("Ignoring setting", { ...warning });
+    for (const { name, message } of errors) {
+      if (this.#logged.has(message)) continue;
+      const error = new AgentError("AGENT_INVALID_SETTINGS", message);
+      this.#logger.error("Cannot start until the invalid setting is corrected", { name, error });
+    }
+    this.#logged = new Set([...warnings, ...errors].map(({ message }) => message));
+  }
+}

@@ -1,0 +1,68 @@
+import { readFileSync } from "node:fs";
+import { mkdir, rename, writeFile } from "node:fs/promises";
+import { hostname } from "node:os";
+import { join } from "node:path";
+import {
+  type ConfigOrigin,
+  type ConfigSources,
+  type FelixConfig,
+  type LoadedConfig,
+  loadFelixConfig,
+} from "@bulrush/config";
+import { readLocalSources } from "@bulrush/config/node";
+import type { TriedSettings } from "@bulrush/service";
+
+export const DEFAULT_CONFIG_FILE = "/etc/calico/felix.cfg";
+
+export interface ProcessOptions {
+  readonly env: Readonly<Record<string, string | undefined>>;
+  /** Defaults to {@link DEFAULT_CONFIG_FILE}. The file may be missing. */
+  readonly configFile?: string | undefined;
+}
+
+/** The settings that are known before the datastore is read. */
+export interface LocalSettings extends TriedSettings {
+  readonly sources: ConfigSources;
+  readonly loaded: LoadedConfig<FelixConfig>;
+}
+
+interface SavedSettings {
+  readonly hostname: string;
+  readonly origins: Readonly<Record<string, ConfigOrigin>>;
+}
+
+/** Reads the environment, the configuration file and the last good settings of the previous run. Never throws. */
+export function readLocalSettings({ env, configFile = DEFAULT_CONFIG_FILE }: ProcessOptions): LocalSettings {
+  const local = { ...readLocalSources(env, configFile), defaults: { FelixHostname: hostname().toLowerCase() } };
+  const sources = { ...local, lastGood: readLastGood(loadFelixConfig(local).values) };
+  const loaded = loadFelixConfig(sources);
+  return { sources, loaded, problems: loaded.errors.map(({ message }) => message) };
+}
+
+/** Returns the path of the last good settings and of their temporary file. */
+export function lastGoodPaths(stateDirectory: string): readonly [string, string] {
+  return [join(stateDirectory, "settings.json"), join(stateDirectory, "settings.json.tmp")];
+}
+
+/** Atomically saves the effective settings in `StateDir`, if there is one. Calls must not overlap. */
+export async function saveLastGood({ values, origins }: LoadedConfig<FelixConfig>): Promise<void> {
+  if (values.StateDir === "") return;
+  const [path, temporary] = lastGoodPaths(values.StateDir);
+  const saved: SavedSettings = { hostname: values.FelixHostname, origins: Object.fromEntries(origins) };
+  await mkdir(values.StateDir, { recursive: true, mode: 0o700 });
+  await writeFile(temporary, JSON.stringify(saved), { mode: 0o600, flush: true });
+  await rename(temporary, path);
+}
+
+function readLastGood({ StateDir, FelixHostname }: FelixConfig): ReadonlyMap<string, ConfigOrigin> | undefined {
+  if (StateDir === "") return undefined;
+  try {
+    const saved = JSON.parse(readFileSync(lastGoodPaths(StateDir)[0], "utf8")) as SavedSettings;
+    const origins = Object.entries(saved.origins);
+    const isUsable = saved.hostname === FelixHostname && origins.every(([, { text }]) => typeof text === "string");
+    return isUsable ? new Map(origins) : undefined;
+  } catch {
+    // A missing or corrupt file only makes start-up stricter.
+    return undefined;
+  }
+}

@@ -1,0 +1,222 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { isDeepStrictEqual } from "node:util";
+import { loadConfig } from "../load.ts";
+import type { SettingsTable } from "../setting.ts";
+import type { ConfigSources } from "../sources.ts";
+import { felixParametersOf, felixResourceProblems, FELIX_FIELDS } from "./resource.ts";
+import { loadFelixConfig } from "./load.ts";
+import { FELIX_TABLE, type FelixConfig } from "./table.ts";
+
+const local = (env: Record<string, string>, fileText?: string) => ({
+  env,
+  fileText,
+  fileName: "felix.cfg",
+  fileExists: (path: string) => path !== "/nonexistent",
+});
+const layer = (values: Record<string, string>) => ({
+  name: "FelixConfiguration (global)",
+  values: new Map(Object.entries(values)),
+});
+
+test("loadFelixConfig() has upstream's defaults", () => {
+  const { values } = loadFelixConfig(local({}));
+  assert.deepEqual(
+    [values.HealthPort, values.PrometheusMetricsPort, values.TyphaReadTimeout, values.DataplaneWatchdogTimeout],
+    [9099, 9091, 30, 90],
+  );
+  assert.deepEqual(
+    [values.InterfacePrefix, values.DefaultEndpointToHostAction, values.NftablesMarkMask, values.VXLANPort],
+    [["cali"], "DROP", 0xffff0000, 4789],
+  );
+});
+
+test("loadFelixConfig() takes the environment over the file over the datastore", () => {
+  const layers = [layer({ InterfacePrefix: "c", VXLANPort: "3", LogPrefix: "ours" })];
+  const { values } = loadFelixConfig({
+    ...local({ FELIX_INTERFACEPREFIX: "a" }, "interfaceprefix=b\nVXLANPort=2"),
+    layers,
+  });
+  assert.deepEqual([values.InterfacePrefix, values.VXLANPort, values.LogPrefix], [["a"], 2, "ours"]);
+});
+
+test("loadFelixConfig() ignores local settings in the datastore", () => {
+  const { values } = loadFelixConfig({ layers: [layer({ FelixHostname: "other", TyphaAddr: "evil:1" })] });
+  assert.notEqual(values.FelixHostname, "other");
+  assert.equal(values.TyphaAddr, "");
+});
+
+test("loadFelixConfig() wants all TLS settings or none", () => {
+  const rows: readonly [env: Record<string, string>, want: RegExp | undefined][] = [
+    [{}, undefined],
+    [{ FELIX_TYPHACN: "typha" }, /missing: TyphaKeyFile, TyphaCertFile, TyphaCAFile$/],
+    [
+      { FELIX_TYPHAKEYFILE: "/etc/hosts", FELIX_TYPHACERTFILE: "/etc/hosts", FELIX_TYPHACAFILE: "/etc/hosts" },
+      /missing: TyphaCN or TyphaURISAN$/,
+    ],
+    [
+      {
+        FELIX_TYPHAKEYFILE: "/etc/hosts",
+        FELIX_TYPHACERTFILE: "/etc/hosts",
+        FELIX_TYPHACAFILE: "/etc/hosts",
+        FELIX_TYPHAURISAN: "spiffe://x",
+      },
+      undefined,
+    ],
+  ];
+  for (const [env, want] of rows) {
+    const { errors } = loadFelixConfig(local(env));
+    if (want === undefined) assert.deepEqual(errors, []);
+    else assert.match(errors[0]?.message ?? "", want);
+  }
+});
+
+test("loadFelixConfig() never takes a TLS file that is missing for none", () => {
+  const { errors } = loadFelixConfig(local({ FELIX_TYPHAKEYFILE: "/nonexistent" }));
+  assert.match(errors[0]?.message ?? "", /FELIX_TYPHAKEYFILE: "\/nonexistent" does not exist/);
+});
+
+for (const [name, value, warnings] of [
+  ["FELIX_LOGSEVERITYSYS", "none", 0],
+  ["FELIX_BPFENABLED", "false", 0],
+  ["FELIX_BPFCONNECTTIMELOADBALANCING", "TCP", 0],
+  ["FELIX_BPFHOSTNETWORKEDNATWITHOUTCTLB", "Enabled", 0],
+  ["FELIX_LOGSEVERITYSYS", "Info", 1],
+  ["FELIX_BPFENABLED", "true", 1],
+  ["FELIX_BPFCONNECTTIMELOADBALANCING", "Enabled", 1],
+] as const) {
+  test(`${name}=${value} ${warnings === 0 ? "is accepted silently" : "warns that it has no effect"}`, () => {
+    const loaded = loadFelixConfig({ env: { [name]: value }, fileText: undefined, fileName: "" });
+    assert.equal(loaded.warnings.length, warnings);
+  });
+}
+
+test("every setting is documented, and its default is valid and can be sent to a worker", () => {
+  const { values, warnings, errors } = loadFelixConfig({});
+  assert.deepEqual([structuredClone(values), warnings, errors], [values, [], []]);
+  for (const [name, setting] of Object.entries(FELIX_TABLE as SettingsTable)) {
+    if (setting.noEffect !== undefined) continue;
+    assert.notEqual(setting.doc, "", name);
+    assert.ok(setting.default !== undefined || "zero" in setting.type, `${name} needs a default`);
+  }
+});
+
+test("WireGuard warns when another setting disables it", () => {
+  const warned = (texts: Record<string, string>) =>
+    loadFelixConfig({ layers: [layer(texts)] }).warnings.map(({ name }) => name);
+  assert.deepEqual(warned({ RouteSyncDisabled: "true" }), []);
+  assert.deepEqual(warned({ WireguardEnabled: "true", NftablesMarkMask: "0x3f" }), []);
+  assert.deepEqual(warned({ WireguardEnabled: "true", NftablesMarkMask: "0x1f" }), ["WireguardEnabled"]);
+  assert.deepEqual(warned({ WireguardEnabledV6: "true", RouteSyncDisabled: "true" }), ["WireguardEnabledV6"]);
+});
+
+const TYPOS = [
+  ["InterfacePrefix", "eni", ["eni,veth*", "eni+", "eni veth", ",", "none"]],
+  ["FailsafeInboundHostPorts", "tcp:2222", ["tcp:2222,tcp:x", "tcp:99999", "tcp:10.0.0.300/8:22", "icmp:1"]],
+  ["FailsafeOutboundHostPorts", "none", ["non"]],
+  ["NftablesMarkMask", "0xff", ["0xf", "red", "none"]],
+  ["NftablesFilterAllowAction", "Return", ["Retrun"]],
+  ["DefaultEndpointToHostAction", "Accept", ["maybe", "none"]],
+  ["InterfaceExclude", "/^veth/", ["/(/"]],
+  ["ExternalNodesCIDRList", "10.0.0.0/8", ["10.0.0.0/33"]],
+  ["VXLANPort", "8472", ["0", "70000", "none"]],
+  ["MetadataAddr", "none", ["10.0.0"]],
+  ["WireguardEnabled", "true", ["ture"]],
+  ["PrometheusMetricsClientAuth", "RequireAndVerifyClientCert", ["Require"]],
+] as const;
+
+for (const [name, good, typos] of TYPOS) {
+  test(`an invalid ${name} keeps the last good value, or is an error, in every source`, () => {
+    const lower = layer({ [name]: good });
+    const before = loadFelixConfig({ layers: [lower] });
+    assert.notDeepEqual(before.values, loadFelixConfig({}).values);
+    for (const typo of typos) {
+      for (const source of [
+        { env: { [`FELIX_${name}`]: typo } },
+        { fileText: `${name} = ${typo}` },
+        { layers: [layer({ [name]: typo }), lower] },
+      ]) {
+        const kept = loadFelixConfig({ ...source, lastGood: before.origins });
+        assert.deepEqual([kept.values, kept.origins, kept.errors], [before.values, before.origins, []], typo);
+        assert.equal(loadFelixConfig({ layers: [lower], ...source }).errors[0]?.name, name, typo);
+      }
+    }
+  });
+}
+
+test("a default that was in effect replaces an invalid datastore value, but not an invalid local one", () => {
+  const lastGood = new Map();
+  assert.deepEqual(loadFelixConfig({ lastGood, layers: [layer({ InterfacePrefix: "*" })] }).errors, []);
+  assert.equal(loadFelixConfig({ lastGood, env: { FELIX_INTERFACEPREFIX: "*" } }).errors.length, 1);
+});
+
+const SAMPLES: readonly unknown[] = [
+  true,
+  false,
+  7,
+  255,
+  -1,
+  1.5,
+  2 ** 40,
+  "7s",
+  "x",
+  "a,b*",
+  "(",
+  "/x",
+  "none",
+  "10.0.0.1",
+  "fd00::1",
+  "5/day",
+  ["10.0.0.0/8"],
+  [null],
+  [{ port: 22 }],
+  [{ port: 22, nett: "10.0.0.0/8" }],
+  [{ name: "a", timeout: "1s" }],
+  { min: 3, max: 9 },
+  [{ min: 3, max: 9 }],
+  { toString: 1 },
+];
+
+test("for every field, validation rejects exactly what an agent rejects, and the agent keeps its last good value", () => {
+  const defaults = loadFelixConfig({}).values;
+  for (const [field, { name, type, critical, reload }] of FELIX_FIELDS) {
+    if (reload === undefined) continue;
+    const key = name as keyof FelixConfig;
+    const load = (value: unknown, lastGood?: ConfigSources["lastGood"]) => {
+      const layers = [{ name: "resource", values: felixParametersOf({ spec: { [field]: value } }) }];
+      return loadConfig({ [name]: FELIX_TABLE[key] }, { prefix: "FELIX_", layers, lastGood });
+    };
+    const samples = [...SAMPLES, ...type.label.split(/,? /)];
+    const good = samples
+      .map((value) => load(value))
+      .find(({ values }) => !isDeepStrictEqual(values[name], defaults[key]));
+    assert.ok(good, `no sample changes ${name}`);
+    for (const value of samples) {
+      const what = `${field}: ${JSON.stringify(value)}`;
+      const isInvalid = felixResourceProblems({ spec: { [field]: value } }).length > 0;
+      const fresh = load(value);
+      assert.deepEqual([fresh.rejected.has(name), fresh.origins.has(name)], [isInvalid, !isInvalid], what);
+      assert.equal(fresh.errors.length > 0, isInvalid && critical === true, what);
+      if (isInvalid) assert.deepEqual(load(value, good.origins).values, good.values, what);
+    }
+  }
+});
+
+test("a spec that is not an object invalidates the settings instead of unsetting them", () => {
+  const values = felixParametersOf({ spec: "interfacePrefix: eni" });
+  const { errors } = loadFelixConfig({ layers: [{ name: "resource", values }] });
+  assert.ok(errors.some(({ name }) => name === "InterfacePrefix"));
+});
+
+test("annotations override fields and are validated", () => {
+  const annotation = "config.projectcalico.org/InterfacePrefix";
+  const resource = {
+    metadata: { annotations: { [annotation]: "eni*" } },
+    spec: { nodeSelector: "all()", interfacePrefix: "eni", reportingInterval: "1m" },
+  };
+  assert.deepEqual(Object.fromEntries(felixParametersOf(resource)), {
+    InterfacePrefix: "eni*",
+    ReportingIntervalSecs: "60",
+  });
+  assert.deepEqual(felixResourceProblems(resource)[0]?.path, ["metadata", "annotations", annotation]);
+});

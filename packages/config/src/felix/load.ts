@@ -1,0 +1,43 @@
+import { incompleteTls } from "../common-settings.ts";
+import { loadConfig, type LoadedConfig } from "../load.ts";
+import type { ConfigLayer, ConfigProblem, ConfigSources } from "../sources.ts";
+import { FELIX_TABLE, type FelixConfig } from "./table.ts";
+import { countBits } from "./types.ts";
+
+/** Facts from ClusterInformation and Node that share the key space of settings. */
+const NOT_SETTINGS = /^(CalicoVersion|ClusterGUID|Variant|(IpInIp|IPv[46]VXLAN)TunnelAddr|VXLANTunnelMACAddr(V6)?)$/i;
+
+/** Loads the agent's settings and checks the rules that span several of them. See {@link loadConfig}. */
+export function loadFelixConfig(sources: ConfigSources): LoadedConfig<FelixConfig> {
+  const loaded = loadConfig(FELIX_TABLE, { ...sources, prefix: "FELIX_", rules: missingDependencies });
+  return { ...loaded, warnings: [...loaded.warnings, ...wireguardConflicts(loaded.values)] };
+}
+
+/** Converts the `source_to_raw_config` of a ConfigUpdate to layers, highest priority first. */
+export function datastoreLayers(bySource: ReadonlyMap<string, ReadonlyMap<string, string>>): ConfigLayer[] {
+  return ["host", "selector", "global"].map((source) => ({
+    name: `FelixConfiguration (${source})`,
+    values: new Map([...(bySource.get(source) ?? [])].filter(([name]) => !NOT_SETTINGS.test(name))),
+  }));
+}
+
+function missingDependencies(values: FelixConfig): string[] {
+  const { TyphaKeyFile, TyphaCertFile, TyphaCAFile, TyphaCN, TyphaURISAN } = values;
+  return [
+    ...incompleteTls({ TyphaKeyFile, TyphaCertFile, TyphaCAFile, "TyphaCN or TyphaURISAN": TyphaCN + TyphaURISAN }),
+    ...(["NetworkingEnabled", "CNIGateEnabled"] as const)
+      .filter((name) => values[name] && values.CNIConfDir === "")
+      .map((name) => `${name} requires CNIConfDir, usually /etc/cni/net.d`),
+  ];
+}
+
+function* wireguardConflicts(values: FelixConfig): Iterable<ConfigProblem> {
+  for (const name of ["WireguardEnabled", "WireguardEnabledV6"] as const) {
+    if (!values[name]) continue;
+    const unencrypted = `Traffic is not encrypted: ${name}`;
+    if (values.RouteSyncDisabled)
+      yield { name, source: "rules", message: `${unencrypted} has no effect with RouteSyncDisabled` };
+    if (countBits(values.NftablesMarkMask) < 6)
+      yield { name, source: "rules", message: `${unencrypted} needs six bits in NftablesMarkMask` };
+  }
+}

@@ -1,0 +1,347 @@
+import { commonSettings } from "../common-settings.ts";
+import { settings, type SettingsTable, type ValuesOf } from "../setting.ts";
+import { authority, bool, existingFile, int, listOf, oneOf, optional, orNone, seconds, text } from "../types.ts";
+import * as felix from "./types.ts";
+import { UNSUPPORTED } from "./unsupported.ts";
+
+const HOST_INTERFACES = "^((en|wl|ww|sl|ib)[Pcopsvx].*|(eth|wlan|wwan).*)";
+const CONTROL_PLANE_PORTS = "tcp:179,tcp:2379,tcp:2380,tcp:5473,tcp:6443,tcp:6666,tcp:6667";
+const port = felix.positive(65_535);
+const allowAction = oneOf(["ACCEPT", "RETURN"]);
+
+const STARTUP = settings(
+  { critical: true },
+  {
+    FelixHostname: { type: text(), nonZero: true, doc: "Name of this Node. Defaults to the lowercase host name." },
+    TyphaAddr: {
+      type: authority({ ipv6: true }),
+      doc: "Address of Typha; a name may resolve to several. Without this or `TyphaK8sServiceName`, the agent reads the datastore directly.",
+    },
+    TyphaK8sNamespace: { type: text(), default: "kube-system", doc: "Namespace of Typha's Service." },
+    TyphaK8sServiceName: { type: text(), doc: "Name of Typha's Service. The agent watches its ready endpoints." },
+    TyphaReadTimeout: {
+      type: seconds(),
+      default: 30,
+      critical: false,
+      doc: "Read timeout for Typha. It is raised to three ping intervals if that is longer.",
+    },
+    TyphaWriteTimeout: { type: seconds(), default: 10, critical: false, doc: "Write timeout for Typha." },
+    TyphaKeyFile: { type: existingFile(), doc: "Client key. TLS requires a key, a certificate, a CA and an identity." },
+    TyphaCertFile: { type: existingFile(), doc: "Client certificate for Typha." },
+    TyphaCAFile: { type: existingFile(), doc: "CA of Typha's certificate." },
+    TyphaCN: { type: text(), doc: "Common name that Typha's certificate must have." },
+    TyphaURISAN: { type: text(), doc: "URI SAN that Typha's certificate must have, unless `TyphaCN` matches." },
+    StateDir: {
+      type: text("path"),
+      default: "/var/lib/bulrush",
+      doc: "Directory for the last good settings, and for the state that the agent starts from when its source is unreachable; `none` disables it.",
+    },
+    AdminSocketPath: {
+      type: text("path"),
+      default: "/var/run/calico/bulrush-agent.sock",
+      doc: "Unix socket for `bulrushctl drift` and `bulrushctl flows`, accessible only to root; `none` disables it.",
+    },
+    TunnelAddresses: {
+      type: felix.toggle,
+      default: "Disabled",
+      doc: "Allocate this node's tunnel addresses from the IP pools. Requires write access to Nodes and IPAM resources. No other allocator may run for this node.",
+    },
+    NetworkingEnabled: {
+      type: bool(),
+      doc: "Provide the pod network with the standard CNI plugins and VXLAN. Includes the gate. Requires `CNIConfDir`, the Kubernetes datastore, and `USE_POD_CIDR=true` on Typha and the agent.",
+    },
+    NetworkingVXLANMode: {
+      type: oneOf(["Always", "CrossSubnet"]),
+      default: "Always",
+      doc: "`CrossSubnet` routes pod traffic without encapsulation between nodes in the same subnet.",
+    },
+    NetworkingNATOutgoing: { type: bool(), default: true, doc: "Masquerade pod traffic that leaves the pod network." },
+    CNIGateEnabled: {
+      type: bool(),
+      doc: "Delay the pods of another CNI until the agent's rules are in the kernel. Requires `CNIConfDir`.",
+    },
+    CNIGateFile: {
+      type: text("path"),
+      default: "/var/run/calico/bulrush-gate",
+      nonZero: true,
+      doc: "File that opens the gate. The agent and the container runtime must see it at the same path.",
+    },
+    CNIConfDir: {
+      type: text("path"),
+      doc: "The container runtime's CNI configuration directory. With networking and the gate off, the agent only removes its own files from it.",
+    },
+    CNIBinDir: {
+      type: text("path"),
+      default: "/opt/cni/bin",
+      nonZero: true,
+      doc: "The runtime's CNI plugin directory.",
+    },
+    CNIPluginSourceDir: {
+      type: text("path"),
+      default: "/opt/bulrush/cni",
+      nonZero: true,
+      doc: "Directory from which the standard CNI plugins are installed.",
+    },
+  },
+);
+
+const REPORTING = settings(
+  { reload: "process" },
+  {
+    ReportingIntervalSecs: {
+      type: seconds(),
+      default: 30,
+      doc: "Interval of status reports to etcd; 0 disables them.",
+    },
+    ReportingTTLSecs: { type: seconds(), default: 90, doc: "Time to live of a status report." },
+    EndpointReportingEnabled: { type: bool(), doc: "Report endpoint status to etcd." },
+    EndpointReportingDelaySecs: { type: seconds(), default: 1, doc: "Delay between endpoint status reports." },
+    OpenstackRegion: { type: felix.region, doc: "Region in the keys of status reports." },
+    HealthTimeoutOverrides: {
+      type: felix.timeoutOverrides,
+      doc: "Timeouts of health reporters, as durations or seconds: `CalculationGraph=1m30s,InternalDataplaneMainLoop=120`.",
+    },
+    DataplaneWatchdogTimeout: { type: seconds(), default: 90, doc: "Liveness timeout of the dataplane; at least 20." },
+    PrometheusWireGuardMetricsEnabled: { type: bool(), default: true, doc: "Export `wireguard_*` metrics." },
+  },
+);
+
+const ENFORCEMENT = settings(
+  { reload: "dataplane", critical: true },
+  {
+    InterfacePrefix: {
+      type: felix.interfacePrefixes,
+      default: "cali",
+      nonZero: true,
+      doc: "Name prefixes of workload interfaces, without wildcards.",
+    },
+    InterfaceExclude: {
+      type: felix.interfaceMatchers,
+      default: "kube-ipvs0",
+      doc: "Interfaces whose addresses are ignored when host endpoints are matched.",
+    },
+    Ipv6Support: { type: bool(), default: true, doc: "Program IPv6 rules and routes." },
+    IPForwarding: {
+      type: felix.strictToggle,
+      default: "Enabled",
+      doc: "Enable packet forwarding on the host. `Disabled` leaves the sysctl unchanged.",
+    },
+    NftablesMarkMask: {
+      type: felix.markMask,
+      default: "0xffff0000",
+      nonZero: true,
+      doc: "Packet mark bits that the ruleset may use: at least five, or six with WireGuard.",
+    },
+    NftablesFilterAllowAction: { type: allowAction, default: "ACCEPT", doc: "Verdict for allowed packets." },
+    NftablesMangleAllowAction: {
+      type: allowAction,
+      default: "ACCEPT",
+      doc: "Verdict for packets allowed before DNAT.",
+    },
+    NftablesFilterDenyAction: { type: oneOf(["DROP", "REJECT"]), default: "DROP", doc: "Verdict for denied packets." },
+    DefaultEndpointToHostAction: {
+      type: oneOf(["DROP", "RETURN", "ACCEPT"]),
+      default: "DROP",
+      doc: "Verdict for packets from a workload to its host that egress policy allows.",
+    },
+    DisableConntrackInvalidCheck: { type: bool(), doc: "Do not drop packets that conntrack considers invalid." },
+    WorkloadSourceSpoofing: {
+      type: orNone(oneOf(["Disabled", "Any"]), "Disabled"),
+      // Endpoints that were rejected under the old value are not in the saved state, so the source must resend them.
+      reload: "restart",
+      doc: "Whether workloads may request additional source addresses.",
+    },
+    AllowVXLANPacketsFromWorkloads: { type: bool(), doc: "Allow workloads to send VXLAN packets." },
+    AllowIPIPPacketsFromWorkloads: { type: bool(), doc: "Allow workloads to send IPIP packets." },
+    VXLANPort: { type: port, default: 4789, doc: "UDP port of VXLAN." },
+    VXLANVNI: { type: felix.positive(0xffffff), default: 4096, doc: "VXLAN network identifier." },
+    ExternalNodesCIDRList: {
+      type: felix.cidrs("^[0-9./]*$"),
+      field: "externalNodesList",
+      doc: "Hosts outside the cluster that may send tunnel packets to its nodes.",
+    },
+    FailsafeInboundHostPorts: {
+      type: felix.failsafePorts,
+      default: `tcp:22,${CONTROL_PLANE_PORTS},udp:68`,
+      doc: "Host ports that stay reachable regardless of policy; `none` for no ports.",
+    },
+    FailsafeOutboundHostPorts: {
+      type: felix.failsafePorts,
+      default: `udp:53,udp:67,${CONTROL_PLANE_PORTS}`,
+      doc: "Remote ports that the host can reach regardless of policy; `none` for no ports.",
+    },
+    MetadataAddr: {
+      type: felix.address(4),
+      default: "127.0.0.1",
+      doc: "Address of OpenStack's metadata service; `none` disables access. Any other address enables the OpenStack rules, as do `openstack` in `ClusterType` and the interface prefix `tap`.",
+    },
+    MetadataPort: { type: port, default: 8775, doc: "Port of OpenStack's metadata service." },
+    WireguardHostEncryptionEnabled: { type: bool(), doc: "Also encrypt host-to-host traffic." },
+    WireguardListeningPort: { type: port, default: 51820, doc: "UDP port of WireGuard for IPv4." },
+    WireguardListeningPortV6: { type: port, default: 51821, doc: "UDP port of WireGuard for IPv6." },
+    WireguardRoutingRulePriority: {
+      type: felix.positive(32_765),
+      default: 99,
+      doc: "Priority of the routing rules that select WireGuard's tables.",
+    },
+    RouteSyncDisabled: { type: bool(), doc: "Do not add or remove routes. This also disables WireGuard." },
+    RemoveExternalRoutes: { type: bool(), default: true, doc: "Remove unexpected routes from workload interfaces." },
+  },
+);
+
+const NETWORKING = settings(
+  { reload: "dataplane" },
+  {
+    ClusterType: {
+      type: listOf(text()),
+      field: false,
+      doc: "Set by ClusterInformation. The words `openstack` and `aks` change the dataplane's behavior.",
+    },
+    VXLANMTU: { type: felix.mtu, doc: "MTU of the IPv4 VXLAN device; 0 for the host MTU minus 50." },
+    VXLANMTUV6: { type: felix.mtu, doc: "MTU of the IPv6 VXLAN device; 0 for the host MTU minus 70." },
+    IpInIpMtu: { type: felix.mtu, field: "ipipMTU", doc: "MTU of the IPIP device; 0 for the host MTU minus 20." },
+    WireguardMTU: { type: felix.mtu, doc: "MTU of the IPv4 WireGuard device; 0 for the host MTU minus 60." },
+    WireguardMTUV6: { type: felix.mtu, doc: "MTU of the IPv6 WireGuard device; 0 for the host MTU minus 80." },
+    MTUIfacePattern: { type: felix.regExp, default: HOST_INTERFACES, doc: "Interfaces that determine the host MTU." },
+    MTUFile: {
+      type: felix.absolutePath,
+      default: "/var/lib/calico/mtu",
+      field: false,
+      doc: "File from which the CNI plugin reads the pod MTU; `none` disables it.",
+    },
+    EndpointStatusPathPrefix: {
+      type: felix.absolutePath,
+      default: "/var/run/calico",
+      doc: "Parent of the `endpoint-status` directory, where the CNI plugin waits for a file per programmed endpoint; `none` disables it.",
+    },
+    WireguardInterfaceName: {
+      type: felix.interfaceName,
+      default: "wireguard.cali",
+      nonZero: true,
+      doc: "WireGuard device for IPv4.",
+    },
+    WireguardInterfaceNameV6: {
+      type: felix.interfaceName,
+      default: "wg-v6.cali",
+      nonZero: true,
+      doc: "WireGuard device for IPv6.",
+    },
+    WireguardThreadingEnabled: { type: bool(), doc: "Use threaded NAPI. Requires Linux 5.12 and a writable /sys." },
+    WireguardPersistentKeepAlive: {
+      type: seconds(),
+      field: "wireguardKeepAlive",
+      doc: "Interval of WireGuard keepalives; 0 disables them.",
+    },
+    RouteTableRange: { type: optional(felix.tableRange(250)), doc: "Deprecated form of `RouteTableRanges`." },
+    RouteTableRanges: {
+      type: felix.tableRanges,
+      doc: "Routing tables reserved for the agent. WireGuard uses the first for IPv4 and the second for IPv6; by default, 1 and 2.",
+    },
+    NATPortRange: { type: optional(felix.portRange), doc: "Source ports for outgoing NAT." },
+    NATOutgoingAddress: { type: felix.address(4), doc: "Source address for outgoing NAT, instead of the interface's." },
+    NATOutgoingExclusions: {
+      type: oneOf(["IPPoolsOnly", "IPPoolsAndHostIPs"]),
+      default: "IPPoolsOnly",
+      doc: "Destinations that are exempt from outgoing NAT.",
+    },
+    IptablesNATOutgoingInterfaceFilter: {
+      type: felix.interfaceName,
+      doc: "Restrict outgoing NAT to this interface. A trailing `+` matches a prefix.",
+    },
+    FloatingIPs: {
+      type: felix.strictToggle,
+      default: "Disabled",
+      resourceDefault: "Disabled",
+      doc: "Translate floating IPs to the workloads that own them.",
+    },
+    ServiceLoopPrevention: {
+      type: oneOf(["Drop", "Reject", "Disabled"]),
+      default: "Drop",
+      doc: "Verdict for packets to unused Service addresses.",
+    },
+    LogPrefix: { type: text(), default: "calico-packet", doc: "Prefix of the kernel log lines of `Log` rules." },
+    LogActionRateLimit: { type: optional(felix.logRate), doc: "Rate limit of `Log` rules." },
+    LogActionRateLimitBurst: { type: int({ min: 0, max: 9999 }), default: 5, doc: "Burst of `Log` rules; 0 means 5." },
+    FlowLogsLocalReporter: {
+      type: felix.toggle,
+      default: "Disabled",
+      doc: "Record denied and logged flows for `bulrushctl flows`. Samples at most 10 packets per second per rule.",
+    },
+    NFTablesFlowTableOffload: {
+      type: oneOf(["Disabled", "All"]),
+      default: "Disabled",
+      doc: "Offload established workload flows to a flowtable (Linux 6.4). Excludes endpoints with a DSCP, packet rate limit or connection limit.",
+    },
+    NFTablesFlowTableDataIfacePattern: {
+      type: felix.regExp,
+      default: HOST_INTERFACES,
+      doc: "Host interfaces to add to the flowtable.",
+    },
+    DeviceRouteProtocol: { type: felix.positive(255), default: 3, doc: "Protocol number of the agent's routes." },
+    DeviceRouteSourceAddress: { type: felix.address(4), doc: "Preferred source address of IPv4 workload routes." },
+    DeviceRouteSourceAddressIPv6: { type: felix.address(6), doc: "Preferred source address of IPv6 workload routes." },
+    IPv4NormalRoutePriority: { type: felix.routePriority, default: 1024, doc: "Metric of IPv4 workload routes." },
+    IPv6NormalRoutePriority: { type: felix.routePriority, default: 1024, doc: "Metric of IPv6 workload routes." },
+    IPv4ElevatedRoutePriority: { type: felix.routePriority, default: 512, doc: "IPv4 metric after a live migration." },
+    IPv6ElevatedRoutePriority: { type: felix.routePriority, default: 512, doc: "IPv6 metric after a live migration." },
+    LiveMigrationRouteConvergenceTime: { type: seconds(), default: 30, doc: "How long the elevated metric applies." },
+    LocalSubnetL2Reachability: {
+      type: oneOf(["Disabled", "PodsAndLoadBalancers"]),
+      default: "Disabled",
+      doc: "Answer ARP and neighbor discovery for pod and load balancer addresses that are in a host subnet and in a pool without encapsulation. Requires NET_RAW.",
+    },
+    LocalSubnetL2ReachabilityRefreshInterval: {
+      type: seconds(),
+      default: 120,
+      doc: "Interval of unsolicited announcements; 0 announces only new addresses.",
+    },
+    NftablesRefreshInterval: { type: seconds(), default: 180, doc: "Resync interval of nftables; 0 disables it." },
+    IpsetsRefreshInterval: { type: seconds(), default: 90, doc: "Resync interval of IP sets; 0 disables it." },
+    RouteRefreshInterval: { type: seconds(), default: 90, doc: "Resync interval of routes; 0 disables it." },
+    InterfaceRefreshInterval: { type: seconds(), default: 90, doc: "Resync interval of interfaces; 0 disables it." },
+    IstioDSCPMark: { type: felix.dscp, default: 23, doc: "DSCP of the first TCP packet between ambient workloads." },
+  },
+);
+
+const GRAPH = settings(
+  { reload: "graph", critical: true },
+  {
+    RouteSource: {
+      type: oneOf(["CalicoIPAM", "WorkloadIPs"]),
+      default: "CalicoIPAM",
+      doc: "Source of workload routes.",
+    },
+    ProgramClusterRoutes: {
+      type: oneOf(["Enabled", "Disabled", "EnabledIPIPOnly", "EnabledNoEncapOnly"]),
+      default: "EnabledIPIPOnly",
+      doc: "Which routes to remote workloads the agent programs, in addition to VXLAN routes.",
+    },
+    IpInIpEnabled: {
+      type: optional(bool()),
+      field: "ipipEnabled",
+      doc: "Force IPIP on or off, regardless of IP pools.",
+    },
+    VXLANEnabled: { type: optional(bool()), doc: "Force IPv4 VXLAN on or off, regardless of IP pools." },
+    WireguardEnabled: { type: bool(), doc: "Encrypt IPv4 workload traffic. The agent publishes its key on its Node." },
+    WireguardEnabledV6: {
+      type: bool(),
+      doc: "Encrypt IPv6 workload traffic. The agent publishes its key on its Node.",
+    },
+    IstioAmbientMode: { type: felix.toggle, default: "Disabled", doc: "Mark traffic in Istio's ambient mesh." },
+  },
+);
+
+const SUPPORTED = {
+  ...STARTUP,
+  ...commonSettings({ logFile: "/var/log/calico/felix.log", healthPort: 9099, metricsPort: 9091 }),
+  ...REPORTING,
+  ...ENFORCEMENT,
+  ...NETWORKING,
+  ...GRAPH,
+};
+
+/** Every setting of the agent. Its types, CRD schema, validation, reload behavior and reference derive from this. */
+export const FELIX_TABLE: typeof SUPPORTED & SettingsTable = { ...SUPPORTED, ...UNSUPPORTED };
+
+/** The parsed settings of the agent. Times are in seconds. All values survive a structured clone. */
+export type FelixConfig = ValuesOf<typeof SUPPORTED>;

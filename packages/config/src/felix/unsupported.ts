@@ -1,0 +1,134 @@
+import { arrayField, durationField, type FieldCodec, mapField, objectField, stringField } from "../field.ts";
+import type { Setting, SettingsTable, SettingType } from "../setting.ts";
+import { bool, int, listOf, port, seconds, text } from "../types.ts";
+import { cidrs, portRange, regExp, strictToggle, uint32 } from "./types.ts";
+
+function because(noEffect: string, rows: Record<string, SettingType<unknown> | Omit<Setting, "doc">>): SettingsTable {
+  return Object.fromEntries(
+    Object.entries(rows).map(([name, row]) => [name, { ...("type" in row ? row : { type: row }), doc: "", noEffect }]),
+  );
+}
+
+/** A setting whose field is checked and whose text is not. */
+function textOf(field: FieldCodec): SettingType<string> {
+  return { ...text(), field };
+}
+
+const TCP_TIMERS = ["tcpSynSent", "tcpEstablished", "tcpFinsSeen", "tcpResetSeen"];
+const TIMERS = ["creationGracePeriod", ...TCP_TIMERS, "udpTimeout", "genericTimeout", "icmpTimeout"];
+
+const conntrackTimeouts = objectField(Object.fromEntries(TIMERS.map((timer) => [timer, stringField()])), [], (texts) =>
+  TIMERS.filter((timer) => texts[timer] !== "")
+    .map((timer) => `${timer.replace(/^(tcp|udp|icmp|.)/, (head) => head.toUpperCase())}=${texts[timer]}`)
+    .join(","),
+);
+
+/** Calico settings that are accepted, so that existing configurations remain valid, but have no effect. */
+export const UNSUPPORTED: SettingsTable = {
+  ...because("cloud APIs are not called", {
+    AWSSrcDstCheck: textOf(stringField({ enum: ["DoNothing", "Enable", "Disable"] })),
+  }),
+  ...because("there is no eBPF dataplane", {
+    BPFAttachType: text(),
+    BPFCTLBLogFilter: text(),
+    BPFConnectTimeLoadBalancing: {
+      type: textOf(stringField({ enum: ["TCP", "Enabled", "Disabled"] })),
+      resourceDefault: "TCP",
+    },
+    BPFConnectTimeLoadBalancingEnabled: bool(),
+    BPFConntrackCleanupMode: { type: text(), field: "bpfConntrackMode" },
+    BPFConntrackLogLevel: text(),
+    BPFConntrackTimeouts: textOf(conntrackTimeouts),
+    BPFDSROptoutCIDRs: cidrs(),
+    BPFDataIfacePattern: regExp,
+    BPFDisableGROForIfaces: text(),
+    BPFDisableUnprivileged: bool(),
+    BPFEnabled: bool(),
+    BPFEnforceRPF: text(),
+    BPFExcludeCIDRsFromNAT: cidrs(),
+    BPFExportBufferSizeMB: int(),
+    BPFExtToServiceConnmark: uint32,
+    BPFExternalServiceMode: text(),
+    BPFForceTrackPacketsFromIfaces: textOf(arrayField(stringField())),
+    BPFHostConntrackBypass: bool(),
+    BPFHostNetworkedNATWithoutCTLB: { type: strictToggle, resourceDefault: "Enabled" },
+    BPFIPFragTimeout: seconds(),
+    BPFIPFragmentReassemblyEnabled: bool(),
+    BPFJITHardening: text(),
+    BPFKubeProxyEndpointSlicesEnabled: bool(),
+    BPFKubeProxyHealthzPort: int(),
+    BPFKubeProxyIptablesCleanupEnabled: bool(),
+    BPFKubeProxyMinSyncPeriod: seconds(),
+    BPFL3IfacePattern: regExp,
+    BPFLogFilters: textOf(mapField),
+    BPFLogLevel: text(),
+    BPFMaglevMaxEndpointsPerService: int(),
+    BPFMaglevMaxServices: int(),
+    BPFMapSizeConntrack: int(),
+    BPFMapSizeConntrackCleanupQueue: int(),
+    BPFMapSizeConntrackScaling: text(),
+    BPFMapSizeIPSets: int(),
+    BPFMapSizeIfState: int(),
+    BPFMapSizeNATAffinity: int(),
+    BPFMapSizeNATBackend: int(),
+    BPFMapSizeNATFrontend: int(),
+    BPFMapSizePerCPUConntrack: { type: int(), field: "bpfMapSizePerCpuConntrack" },
+    BPFMapSizeRoute: int(),
+    BPFOverlayHostSourceIP: text(),
+    BPFPSNATPorts: portRange,
+    BPFPolicyDebugEnabled: bool(),
+    BPFProfiling: text(),
+    BPFRedirectToPeer: text(),
+    CgroupV2Path: text(),
+    GenericXDPEnabled: bool(),
+    SidecarAccelerationEnabled: bool(),
+    XDPEnabled: bool(),
+    XDPRefreshInterval: seconds(),
+  }),
+  ...because("the dataplane always uses nftables", {
+    ChainInsertMode: text(),
+    IptablesBackend: text(),
+    IptablesFilterAllowAction: text(),
+    IptablesFilterDenyAction: text(),
+    IptablesLockFilePath: text(),
+    IptablesLockProbeIntervalMillis: textOf(durationField(1e6)),
+    IptablesLockTimeoutSecs: seconds(),
+    IptablesMangleAllowAction: text(),
+    IptablesMarkMask: uint32,
+    IptablesPostWriteCheckIntervalSecs: seconds(),
+    IptablesRefreshInterval: seconds(),
+    MaxIpsetSize: int(),
+    NFTablesMode: text(),
+  }),
+  ...because("there is no external dataplane driver", { DataplaneDriver: text(), UseInternalDataplaneDriver: bool() }),
+  ...because("it is specific to Calico's Go runtime", {
+    DebugHost: text(),
+    DebugMemoryProfilePath: text(),
+    DebugPort: port(),
+    DebugSimulateCalcGraphHangAfter: seconds(),
+    DebugSimulateDataplaneApplyDelay: seconds(),
+    DebugSimulateDataplaneHangAfter: seconds(),
+    GoGCThreshold: int({ min: -1 }),
+    GoMaxProcs: int({ min: -1 }),
+    GoMemoryLimitMB: int({ min: -1 }),
+  }),
+  ...because("kernel features are always probed", { FeatureDetectOverride: text(), FeatureGates: text() }),
+  ...because("flow logs are not exported", {
+    FlowLogsCollectorDebugTrace: bool(),
+    FlowLogsFlushInterval: seconds(),
+    FlowLogsGoldmaneServer: text(),
+    FlowLogsPolicyEvaluationMode: text(),
+  }),
+  ...because("node ports need no rules", { KubeNodePortRanges: listOf(portRange, arrayField(portRange.field, 7)) }),
+  ...because("log lines have no file names", { LogDebugFilenameRegex: regExp }),
+  ...because("there is no syslog output", { LogSeveritySys: text() }),
+  ...because("netlink requests are synchronous", { NetlinkTimeoutSecs: seconds() }),
+  ...because("there is no policy-sync socket", { PolicySyncPathPrefix: text() }),
+  ...because("it is not implemented", { RequireMTUFile: bool() }),
+  ...because("usage reports are not sent", {
+    UsageReportingEnabled: bool(),
+    UsageReportingInitialDelaySecs: seconds(),
+    UsageReportingIntervalSecs: seconds(),
+  }),
+  ...because("there is no Windows dataplane", { WindowsManageFirewallRules: strictToggle }),
+};

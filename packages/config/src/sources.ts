@@ -1,0 +1,102 @@
+import { parseIni } from "./ini.ts";
+import type { ParseContext } from "./setting.ts";
+
+/** Settings from the datastore. */
+export interface ConfigLayer {
+  /** Names the source in messages. */
+  readonly name: string;
+  /** Text by setting name, in any case. */
+  readonly values: ReadonlyMap<string, string>;
+}
+
+/** The source and text of an explicitly set value. */
+export interface ConfigOrigin {
+  readonly source: string;
+  readonly text: string;
+}
+
+/** The sources of a configuration, highest priority first. */
+export interface ConfigSources extends ParseContext {
+  readonly env?: Readonly<Record<string, string | undefined>>;
+  /** The contents of the INI file, if there is one. */
+  readonly fileText?: string | undefined;
+  readonly fileName?: string;
+  /** Why the file could not be read. A missing file is not an error. */
+  readonly fileError?: string;
+  readonly layers?: readonly ConfigLayer[];
+  /** Defaults that depend on the machine, by canonical name. */
+  readonly defaults?: Readonly<Record<string, string>>;
+  /** The `origins` of the last configuration that was in effect. They replace invalid values. */
+  readonly lastGood?: ReadonlyMap<string, ConfigOrigin> | undefined;
+}
+
+/** A warning or error for the operator. */
+export interface ConfigProblem {
+  /** The setting's name, or "" if the problem concerns a whole source or several settings. */
+  readonly name: string;
+  /** "environment", the name of the file or layer, or "rules". */
+  readonly source: string;
+  readonly message: string;
+}
+
+/** One unparsed `name = text` pair. */
+export interface Assignment extends ConfigOrigin {
+  readonly name: string;
+  /** For messages: "TYPHA_HEALTHPORT", or "HealthPort in line 7 of /etc/calico/typha.cfg". */
+  readonly location: string;
+  readonly fromDatastore?: true;
+}
+
+/** Returns all assignments, highest priority first, and the problems of the file. */
+export function readAssignments(prefix: string, sources: ConfigSources) {
+  const file = readFile(sources);
+  const layers = (sources.layers ?? []).flatMap(({ name: source, values }) =>
+    [...values].map(
+      ([name, text]): Assignment => ({
+        name,
+        text: text.trim(),
+        source,
+        location: `${name} of ${source}`,
+        fromDatastore: true,
+      }),
+    ),
+  );
+  return { ...file, assignments: [...readEnvironment(prefix, sources), ...file.assignments, ...layers] };
+}
+
+/** Sorted, so that the same one of two spellings (`TYPHA_X`, `typha_x`) always wins. */
+function* readEnvironment(prefix: string, { env = {} }: ConfigSources): Iterable<Assignment> {
+  for (const variable of Object.keys(env).sort()) {
+    const name = variable.slice(prefix.length);
+    const text = env[variable]?.trim();
+    if (!variable.toUpperCase().startsWith(prefix) || name === "" || text === undefined) continue;
+    if (!isServiceLink(name.toUpperCase(), text)) yield { name, text, source: "environment", location: variable };
+  }
+}
+
+/**
+ * Recognizes the variables that Kubernetes injects for a Service whose name begins with the prefix. The value is checked
+ * too, so that a mistyped `TYPHA_SERVER_PORT=5473` still causes a warning.
+ */
+function isServiceLink(name: string, value: string): boolean {
+  if (/(^|_)SERVICE_HOST$/.test(name)) return true;
+  if (/(^|_)SERVICE_PORT(_[A-Z0-9_]+)?$/.test(name)) return /^\d+$/.test(value);
+  if (/(^|_)PORT_\d+_(TCP|UDP|SCTP)(_(PORT|PROTO|ADDR))?$/.test(name)) return true;
+  return /(^|_)PORT$/.test(name) && /^(tcp|udp|sctp):\/\//i.test(value);
+}
+
+/** A malformed line is an error because it may have been meant to set a critical setting. */
+function readFile({ fileText = "", fileName: source = "configuration file", fileError }: ConfigSources) {
+  const { entries, problems } = parseIni(fileText);
+  const messages = problems.map(({ line, message }) => `Line ${line} of ${source}: ${message}`).concat(fileError ?? []);
+  const errors = messages.map((message): ConfigProblem => ({ name: "", source, message }));
+  const warnings: ConfigProblem[] = [];
+  const byName = new Map<string, Assignment>();
+  for (const { name, value, line } of entries) {
+    const location = `${name} in line ${line} of ${source}`;
+    const earlier = byName.get(name.toLowerCase());
+    if (earlier !== undefined) warnings.push({ name, source, message: `${location} overrides ${earlier.location}` });
+    byName.set(name.toLowerCase(), { name, text: value, source, location });
+  }
+  return { assignments: byName.values(), warnings, errors };
+}
