@@ -113,11 +113,12 @@ function buildKube() {
 
 /**
  * Installs Node and the npm packages; returns false if they were up to date. `debian` adds the system programs that the
- * tests call. `e2e` adds Chromium to those, and builds kube-apiserver and etcd.
+ * tests call. `e2e` adds Chromium to those, and builds kube-apiserver and etcd. `demo` adds only openssl.
  */
-export function setup({ debian = false, e2e = false } = {}) {
+export function setup({ debian = false, e2e = false, demo = false } = {}) {
   const installed = installPackages();
   if (debian) installPrograms(e2e ? E2E_PROGRAMS : PROGRAMS);
+  else if (demo) installPrograms({ openssl: PROGRAMS.openssl });
   if (e2e) buildKube();
   return installed;
 }

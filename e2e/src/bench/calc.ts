@@ -1,9 +1,10 @@
-import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { type CalcCase, calcCases, calcReference, type Figure } from "@bulrush/calc/bench";
+import { type BenchRow, digits, median } from "@bulrush/testkit/bench";
+import { execaSync } from "execa";
 import { calibrateObjects } from "./calibrate-objects.ts";
-import type { Bench, BenchRow } from "./row.ts";
+import type { Bench } from "./row.ts";
 import { REPOSITORY } from "../harness/paths.ts";
 
 const MAIN: string = join(REPOSITORY, "packages/calc/bench/main.ts");
@@ -12,17 +13,8 @@ const MAIN: string = join(REPOSITORY, "packages/calc/bench/main.ts");
 function runCase({ name }: CalcCase): readonly Figure[] {
   const node = [process.execPath, "--max-old-space-size=8192", "--conditions=bulrush-source", MAIN, name];
   const command = existsSync("/usr/bin/taskset") ? ["/usr/bin/taskset", "-c", "0", ...node] : node;
-  const { status, stdout, stderr } = spawnSync(command[0] ?? "", command.slice(1), { encoding: "utf8" });
-  if (status !== 0) throw new Error(`The case ${name} failed: ${stderr.slice(-2000)}`);
+  const { stdout } = execaSync`${command}`;
   return JSON.parse(stdout.trimEnd().split("\n").at(-1) ?? "") as readonly Figure[];
-}
-
-function median(values: readonly number[]): number {
-  return values.toSorted((a, b) => a - b)[values.length >> 1] ?? Number.NaN;
-}
-
-function round(value: number): number {
-  return Number(value.toPrecision(4));
 }
 
 /** The figures of all runs of a case, each metric as one row. `scale`: how much slower this machine is. */
@@ -34,9 +26,9 @@ function rows({ name, size }: CalcCase, runs: readonly (readonly Figure[])[], sc
       bench: "calc",
       case: { load: name, ...size },
       metric,
-      value: round(value),
+      value: digits(value),
       unit,
-      ...(scaled !== undefined && { reference: round(scaled), ratio: round(value / scaled) }),
+      ...(scaled !== undefined && { reference: digits(scaled), ratio: digits(value / scaled) }),
       ...(limit !== undefined && { limit }),
     };
   });

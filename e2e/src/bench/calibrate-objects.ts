@@ -1,3 +1,5 @@
+import { cpuMs, median } from "@bulrush/testkit/bench";
+
 const RUNS = 5;
 
 /**
@@ -9,10 +11,9 @@ export function calibrateObjects(): number {
   for (let i = 0; i < RUNS; i++) {
     const before = process.cpuUsage();
     churn();
-    const { user, system } = process.cpuUsage(before);
-    runs.push((user + system) / 1000);
+    runs.push(cpuMs(before));
   }
-  return runs.toSorted((a, b) => a - b)[RUNS >> 1] ?? Number.NaN;
+  return median(runs);
 }
 
 function churn(): void {

@@ -1,8 +1,10 @@
-import { type ChildProcess, spawn, spawnSync } from "node:child_process";
+import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
 import { createInterface, type Interface } from "node:readline";
-import type { Bench, BenchRow } from "./row.ts";
+import { type BenchRow, digits } from "@bulrush/testkit/bench";
+import { execaSync } from "execa";
+import type { Bench } from "./row.ts";
 import { REPOSITORY } from "../harness/paths.ts";
 
 const PROGRAMS: string = join(REPOSITORY, "packages/datastore/bench");
@@ -50,8 +52,7 @@ function nodeArguments(program: string, ...args: readonly (string | number)[]): 
 
 /** A program in a process of its own: its CPU and memory are those of its work alone. Its last line is its answer. */
 function run<T>(program: string, ...args: readonly (string | number)[]): T {
-  const { status, stdout, stderr } = spawnSync(process.execPath, nodeArguments(program, ...args), { encoding: "utf8" });
-  if (status !== 0) throw new Error(`${program} failed: ${stderr.slice(-2000)}`);
+  const { stdout } = execaSync(process.execPath, nodeArguments(program, ...args));
   return JSON.parse(stdout.trimEnd().split("\n").at(-1) ?? "") as T;
 }
 
@@ -88,16 +89,8 @@ class ApiServer {
   }
 }
 
-function rounded(value: number): number {
-  return Number(value.toPrecision(4));
-}
-
 function seconds(ms: number): string {
   return `${(ms / 1000).toFixed(1)} s`;
-}
-
-function least(figures: readonly number[]): number {
-  return figures.reduce((low, figure) => Math.min(low, figure), Infinity);
 }
 
 /** CPU at its least, memory and bytes at their most. */
@@ -107,8 +100,8 @@ function rows(
   loads: readonly MeasuredLoad[],
   isQuick: boolean,
 ): BenchRow[] {
-  const cpuMs = least(loads.map((load) => load.cpuMs));
-  const floorMs = least(floors.map((floor) => floor.cpuMs));
+  const cpuMs = Math.min(...loads.map((load) => load.cpuMs));
+  const floorMs = Math.min(...floors.map((floor) => floor.cpuMs));
   const listBytes = floors[0]?.bytes ?? 0;
   const bytes = Math.max(...loads.map((load) => load.bytes));
   const peakMB = Math.max(...loads.map((load) => load.peakMB));
@@ -116,21 +109,21 @@ function rows(
     {
       ...base,
       metric: "cpu",
-      value: rounded(cpuMs),
+      value: digits(cpuMs),
       unit: "ms",
-      floor: rounded(floorMs),
-      ratio: rounded(cpuMs / floorMs),
+      floor: digits(floorMs),
+      ratio: digits(cpuMs / floorMs),
       // A short run is half compiling and connecting.
       ...(!isQuick && { limit: CPU_LIMIT }),
     },
-    { ...base, metric: "peak-rss", value: rounded(peakMB), unit: "MB", limit: PEAK_LIMIT_MB },
+    { ...base, metric: "peak-rss", value: digits(peakMB), unit: "MB", limit: PEAK_LIMIT_MB },
     {
       ...base,
       metric: "bytes",
       value: bytes,
       unit: "B",
       floor: listBytes,
-      ratio: rounded(bytes / listBytes),
+      ratio: digits(bytes / listBytes),
       limit: BYTES_LIMIT,
     },
   ];

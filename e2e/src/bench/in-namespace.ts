@@ -1,9 +1,10 @@
-import { spawn, spawnSync } from "node:child_process";
+import { spawnSync } from "node:child_process";
 import { join } from "node:path";
-import { createInterface } from "node:readline";
 import { calcReference } from "@bulrush/calc/bench";
+import type { BenchRow } from "@bulrush/testkit/bench";
+import { execa } from "execa";
 import { calibrateObjects } from "./calibrate-objects.ts";
-import type { Bench, BenchRow } from "./row.ts";
+import type { Bench } from "./row.ts";
 import { REPOSITORY } from "../harness/paths.ts";
 
 const MAIN: string = join(REPOSITORY, "packages/dataplane/bench/main.ts");
@@ -27,12 +28,8 @@ function inNamespace(name: string, summary: string): Bench {
       const scale = calibrateObjects() / calcReference().calibrationObjectsMs;
       progress(`This machine takes ${scale.toFixed(2)} times as long as the reference's for work on objects`);
       const node = [process.execPath, "--conditions=bulrush-source", MAIN, name, `--scale=${scale}`];
-      const [program = "", ...words] = [...enterNamespace(), ...node, ...(quick ? ["--quick"] : [])];
-      const child = spawn(program, words, { stdio: ["ignore", "pipe", "inherit"] });
-      const ended = new Promise<number | null>((resolve) => child.on("close", resolve));
-      for await (const line of createInterface({ input: child.stdout })) print(JSON.parse(line) as BenchRow);
-      const status = await ended;
-      if (status !== 0) throw new Error(`The bench ${name} ended with ${status}`);
+      const child = execa({ stderr: "inherit" })`${enterNamespace()} ${node} ${quick ? ["--quick"] : []}`;
+      for await (const line of child) print(JSON.parse(line) as BenchRow);
     },
   };
 }

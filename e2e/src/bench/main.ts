@@ -2,21 +2,13 @@ import { parseArgs } from "node:util";
 import { messageOf } from "@bulrush/base";
 import { agentMemoryBench } from "./agent-memory/bench.ts";
 import { calcBench } from "./calc.ts";
-import { connectionsBench } from "./connections.ts";
 import { datastoreBench } from "./datastore.ts";
-import { fanoutBench } from "./fanout.ts";
 import { churnBench, dataplaneBench, largeHostBench, routesBench } from "./in-namespace.ts";
-import { memoryBench } from "./memory.ts";
-import { propagationBench } from "./propagation.ts";
 import type { Bench } from "./row.ts";
-import { snapshotBench } from "./snapshot.ts";
+import { TYPHA_BENCHES } from "./typha.ts";
 
 const BENCHES: readonly Bench[] = [
-  fanoutBench,
-  snapshotBench,
-  connectionsBench,
-  propagationBench,
-  memoryBench,
+  ...TYPHA_BENCHES,
   calcBench,
   datastoreBench,
   dataplaneBench,

@@ -1,6 +1,4 @@
-import type { BenchRow } from "@bulrush/typha/bench";
-
-export type { BenchRow };
+import type { BenchRow } from "@bulrush/testkit/bench";
 
 interface BenchOptions {
   readonly quick: boolean;

@@ -1,86 +1,104 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { closeSync, openSync, readFileSync } from "node:fs";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import type { NetNamespace } from "./lab/namespace.ts";
 import { REPOSITORY } from "./paths.ts";
 
-/** Our own programs, by the file that their command runs. */
+export type Env = Readonly<Record<string, string>>;
+
+/** The default settings keep a test from writing to the machine's logs. */
 const PROGRAMS = {
-  "bulrush-typha": "packages/typha/bin/bulrush-typha.ts",
-  "bulrush-agent": "packages/agent/bin/bulrush-agent.ts",
-  bulrushctl: "packages/ctl/bin/bulrushctl.ts",
+  "bulrush-typha": {
+    entry: "packages/typha/bin/bulrush-typha.ts",
+    defaults: { TYPHA_LOGFILEPATH: "none", TYPHA_LOGSEVERITYSYS: "none" },
+  },
+  "bulrush-agent": {
+    entry: "packages/agent/bin/bulrush-agent.ts",
+    defaults: { FELIX_LOGFILEPATH: "none", FELIX_LOGSEVERITYSYS: "none" },
+  },
 } as const;
 
-export interface ProgramOptions {
-  readonly name: keyof typeof PROGRAMS;
+interface ProgramOptions {
   readonly args?: readonly string[];
-  readonly env: Readonly<Record<string, string>>;
-  /** Where it runs. Default: the lab's own namespace. */
+  /** Only PATH is inherited from this process. */
+  readonly env?: Env;
+  /** Default: the namespace of this process. */
   readonly namespace?: NetNamespace;
-  /** Its standard output and error. */
+  /** Standard output and standard error are appended to this file. */
   readonly logFile: string;
 }
 
-/** A running program of ours: a real process, so that it can be killed like one. */
+/** A long-running child process with a log file. The kernel kills it when this process ends, even by SIGKILL. */
 export class Program {
-  readonly #child: ChildProcess;
-  readonly #options: ProgramOptions;
-  readonly #exited: Promise<number | undefined>;
-  #isRunning = true;
+  /** Resolves with the exit code, or undefined if a signal ended the process. */
+  readonly exited: Promise<number | undefined>;
+  readonly child: ChildProcess;
+  readonly #logFile: string;
 
-  private constructor(options: ProgramOptions, child: ChildProcess) {
-    this.#options = options;
-    this.#child = child;
-    this.#exited = once(child, "exit").then(([code]) => {
-      this.#isRunning = false;
-      return (code as number | null) ?? undefined;
+  constructor(executable: string, { args = [], env, namespace, logFile }: ProgramOptions) {
+    const log = openSync(logFile, "a");
+    const launch = (): ChildProcess =>
+      spawn("setpriv", ["--pdeathsig", "SIGKILL", executable, ...args], {
+        stdio: ["ignore", log, log],
+        env: { PATH: process.env["PATH"], ...env },
+      });
+    this.child = namespace === undefined ? launch() : namespace.run(launch);
+    closeSync(log);
+    this.#logFile = logFile;
+    this.exited = once(this.child, "exit").then(() => this.child.exitCode ?? undefined);
+  }
+
+  /** Starts Typha or the agent from source. */
+  static start({
+    name,
+    args = [],
+    env,
+    ...options
+  }: ProgramOptions & { readonly name: keyof typeof PROGRAMS }): Program {
+    const { entry, defaults } = PROGRAMS[name];
+    return new Program(process.execPath, {
+      ...options,
+      args: ["--conditions=bulrush-source", join(REPOSITORY, entry), ...args],
+      env: { HOME: "/root", NODE_COMPILE_CACHE: process.env["NODE_COMPILE_CACHE"] ?? "", ...defaults, ...env },
     });
   }
 
-  static start(options: ProgramOptions): Program {
-    const log = openSync(options.logFile, "a");
-    const launch = (): ChildProcess =>
-      spawn(
-        process.execPath,
-        ["--conditions=bulrush-source", join(REPOSITORY, PROGRAMS[options.name]), ...(options.args ?? [])],
-        // Nothing of the caller's settings: what a program is told stands in `env`.
-        {
-          stdio: ["ignore", log, log],
-          env: {
-            PATH: process.env["PATH"] ?? "",
-            HOME: "/root",
-            NODE_COMPILE_CACHE: process.env["NODE_COMPILE_CACHE"],
-            ...options.env,
-          },
-        },
-      );
-    const child = options.namespace === undefined ? launch() : options.namespace.run(launch);
-    closeSync(log);
-    return new Program(options, child);
-  }
-
   get pid(): number {
-    return this.#child.pid ?? 0;
+    return this.child.pid ?? 0;
   }
 
   get isRunning(): boolean {
-    return this.#isRunning;
+    return this.child.exitCode === null && this.child.signalCode === null;
   }
 
-  /** The exit code of a program that ends by itself; undefined when a signal ended it. */
-  get exited(): Promise<number | undefined> {
-    return this.#exited;
+  assertRunning(): void {
+    if (!this.isRunning) throw new Error(`${basename(this.#logFile, ".log")} exited unexpectedly:\n${this.logTail()}`);
   }
 
-  /** Sends a signal and waits for the end. The exit code, or undefined when a signal ended it. */
-  async stop(signal: NodeJS.Signals = "SIGTERM"): Promise<number | undefined> {
-    if (this.#isRunning) this.#child.kill(signal);
-    return this.#exited;
+  /** Options for `waitFor` that end the wait if the process exits, and add its log to a timeout error. */
+  get whileRunning(): { onRetry(): void; diagnostics(): string } {
+    return { onRetry: () => this.assertRunning(), diagnostics: () => this.logTail() };
   }
 
-  /** The last lines of its log, for a message about a failure. */
+  /** Sends a signal and returns {@link exited}. */
+  stop(signal: NodeJS.Signals = "SIGTERM"): Promise<number | undefined> {
+    this.child.ref();
+    this.child.kill(signal);
+    return this.exited;
+  }
+
+  /** The JSON records in the log so far. */
+  log(): readonly Readonly<Record<string, unknown>>[] {
+    const records = this.#logLines().filter((line) => line.startsWith("{"));
+    return records.map((line) => JSON.parse(line) as Record<string, unknown>);
+  }
+
   logTail(lines = 20): string {
-    return readFileSync(this.#options.logFile, "utf8").trimEnd().split("\n").slice(-lines).join("\n");
+    return this.#logLines().slice(-lines).join("\n");
+  }
+
+  #logLines(): string[] {
+    return readFileSync(this.#logFile, "utf8").trimEnd().split("\n");
   }
 }

@@ -1,9 +1,8 @@
-import assert from "node:assert/strict";
-import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import type { SyncStatus } from "@bulrush/model";
 import type { SyncClient } from "@bulrush/sync-client";
-import { freePorts, tempDirectory } from "@bulrush/testkit";
+import { type Check, freePorts, tempDirectory, waitFor } from "@bulrush/testkit";
+import { fetchMetricLines, fetchReadiness, fetchStatus } from "./endpoints.ts";
 import { createFelixClient } from "./lab/felix-client.ts";
 import { Program } from "./program.ts";
 
@@ -12,12 +11,6 @@ export interface TyphaProcessOptions {
   readonly kubeconfig: string;
   /** More settings. */
   readonly env?: Readonly<Record<string, string>>;
-}
-
-/** GET /api/v1/status, as far as it is looked at. */
-interface Status {
-  readonly ready: boolean;
-  readonly problems: readonly string[];
 }
 
 /**
@@ -35,20 +28,13 @@ export class TyphaProcess {
   readonly statuses: SyncStatus[] = [];
   readonly #program: Program;
   readonly #client: SyncClient;
-  readonly #directory: string;
   readonly #ports: Readonly<Record<"health" | "metrics" | "admin", number>>;
 
-  private constructor(parts: {
-    readonly program: Program;
-    readonly directory: string;
-    readonly syncPort: number;
-    readonly ports: Readonly<Record<"health" | "metrics" | "admin", number>>;
-  }) {
-    this.#program = parts.program;
-    this.#directory = parts.directory;
-    this.#ports = parts.ports;
+  private constructor(program: Program, syncPort: number, ports: Record<"health" | "metrics" | "admin", number>) {
+    this.#program = program;
+    this.#ports = ports;
     this.#client = createFelixClient({
-      servers: [{ host: "127.0.0.1", port: parts.syncPort }],
+      servers: [{ host: "127.0.0.1", port: syncPort }],
       callbacks: {
         onUpdates: (updates) => {
           for (const { path, value } of updates) {
@@ -65,11 +51,10 @@ export class TyphaProcess {
 
   /** Resolves when it has been started; nothing is waited for. */
   static async start({ kubeconfig, env = {} }: TyphaProcessOptions): Promise<TyphaProcess> {
-    const directory = tempDirectory();
     const [syncPort = 0, health = 0, metrics = 0, admin = 0] = await freePorts(4);
     const program = Program.start({
       name: "bulrush-typha",
-      logFile: join(directory, "typha.log"),
+      logFile: join(tempDirectory(), "typha.log"),
       env: {
         DATASTORE_TYPE: "kubernetes",
         KUBECONFIG: kubeconfig,
@@ -81,13 +66,11 @@ export class TyphaProcess {
         TYPHA_PROMETHEUSMETRICSPORT: String(metrics),
         TYPHA_ADMINPORT: String(admin),
         TYPHA_LOGSEVERITYSCREEN: "INFO",
-        TYPHA_LOGFILEPATH: "none",
-        TYPHA_LOGSEVERITYSYS: "none",
         TYPHA_SHUTDOWNTIMEOUTSECS: "0.2",
         ...env,
       },
     });
-    return new TyphaProcess({ program, directory, syncPort, ports: { health, metrics, admin } });
+    return new TyphaProcess(program, syncPort, { health, metrics, admin });
   }
 
   get pid(): number {
@@ -98,49 +81,30 @@ export class TyphaProcess {
     return this.#program.isRunning;
   }
 
-  /** What a probe is told. Rejects before the port is open. */
-  async readiness(): Promise<{ readonly ready: boolean; readonly text: string }> {
-    const answer = await fetch(`http://127.0.0.1:${this.#ports.health}/readiness`);
-    return { ready: answer.status === 200, text: await answer.text() };
+  readiness(): ReturnType<typeof fetchReadiness> {
+    return fetchReadiness(this.#ports.health);
   }
 
-  /** The lines of the metrics page that begin like this, without the comments. */
-  async metrics(beginning: string): Promise<string[]> {
-    const page = await (await fetch(`http://127.0.0.1:${this.#ports.metrics}/metrics`)).text();
-    return page.split("\n").filter((line) => line.startsWith(beginning));
+  metrics(prefix: string): Promise<string[]> {
+    return fetchMetricLines(this.#ports.metrics, prefix);
   }
 
-  async status(): Promise<Status> {
-    return (await (await fetch(`http://127.0.0.1:${this.#ports.admin}/api/v1/status`)).json()) as Status;
+  status(): ReturnType<typeof fetchStatus> {
+    return fetchStatus(this.#ports.admin);
   }
 
-  /** Its log so far, a line an object. */
-  log(): readonly Readonly<Record<string, unknown>>[] {
-    const lines = readFileSync(join(this.#directory, "typha.log"), "utf8").split("\n");
-    return lines.filter((line) => line.startsWith("{")).map((line) => JSON.parse(line) as Record<string, unknown>);
+  log(): ReturnType<Program["log"]> {
+    return this.#program.log();
   }
 
-  /** Waits until something holds; while it throws it does not. The message has what was thrown last, and the log's end. */
-  async until(what: string, holds: () => Promise<void> | void, limitMs = 120_000): Promise<void> {
-    for (const startMs = performance.now(); ; ) {
-      try {
-        return await holds();
-      } catch (error) {
-        const isOver = performance.now() - startMs > limitMs;
-        if (isOver || !this.isRunning) {
-          const why = error instanceof Error ? error.message : String(error);
-          assert.fail(`Not ${what} after ${limitMs / 1000} s: ${why}\n${this.#program.logTail(12)}`);
-        }
-      }
-      await new Promise((resolve) => setTimeout(resolve, 50));
-    }
+  /** Calls `waitFor`, failing early if Typha exits. */
+  async until(description: string, check: Check, timeoutMs = 120_000): Promise<void> {
+    await waitFor(description, check, { ...this.#program.whileRunning, timeoutMs, intervalMs: 50 });
   }
 
   /** Ends it as Kubernetes would. The exit code. */
   async stop(): Promise<number | undefined> {
     await this.#client.stop();
-    const code = await this.#program.stop();
-    rmSync(this.#directory, { recursive: true, force: true });
-    return code;
+    return this.#program.stop();
   }
 }

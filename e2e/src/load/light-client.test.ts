@@ -143,7 +143,7 @@ test("a light client counts what it gets, and resumes where it was", async () =>
   await first.ended;
   assert.deepEqual(record.endings, { "goodbye draining": 1 });
   assert.deepEqual([record.gaps, record.kvs], [0, 3]);
-  assert.deepEqual([record.connect.percentiles().count, record.latency.percentiles().count], [1, 1]);
+  assert.deepEqual([record.connect.count, record.latency.count], [1, 1]);
   assert.equal(client.isInSync, false);
 
   const again = script.accept();

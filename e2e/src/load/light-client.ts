@@ -5,6 +5,7 @@ import type { ServerAddress } from "@bulrush/sync-client";
 import { type Dialer, upgradeRequest } from "./dialer.ts";
 import { type FrameDecoder, plainMessageNumber } from "./frame-decoder.ts";
 import { FrameReader, maskedFrame, OPCODE_BINARY } from "./frame-reader.ts";
+import { recordLatency } from "./latency.ts";
 import type { LoadRecord } from "./load-record.ts";
 
 /** From the dial to the first message, and the longest silence after it: as a real client has them. */
@@ -216,7 +217,7 @@ export class LightClient {
         if (message.status === "in-sync" && !stream.isInSync) {
           stream.isInSync = true;
           this.#backoff.reset();
-          this.#options.record.connect.record(stream.heardAtMs - stream.dialledAtMs);
+          recordLatency(this.#options.record.connect, stream.heardAtMs - stream.dialledAtMs);
         } else if (message.status !== "in-sync") stream.isInSync = false;
         return;
       case "ping":
@@ -241,7 +242,7 @@ export class LightClient {
     record.kvs += delta.kvs.length;
     // What was there before the client says nothing of the way to it.
     if (delta.seenAtMs >= stream.welcomedAtMs && delta.kvs.length > 0)
-      record.latency.record(stream.heardAtMs - delta.seenAtMs);
+      recordLatency(record.latency, stream.heardAtMs - delta.seenAtMs);
   }
 
   /** Counts the end of a connection, and settles when the next begins: with another server, if there is one. */

@@ -1,6 +1,6 @@
 import type { LoadPlan } from "./load-plan.ts";
 import { addCounts, addJudged, NO_JUDGED } from "./verifying-client.ts";
-import { LatencyHistogram, type Percentiles } from "./latency-histogram.ts";
+import { type Percentiles, percentilesOf } from "./latency.ts";
 import { BAD_WAYS } from "./load-plan.ts";
 import type { JudgedFigures, LoadReport } from "./load-record.ts";
 
@@ -29,12 +29,6 @@ export interface LoadFigures {
 
 /** Adds up what the processes report. */
 export function figuresOf(plan: LoadPlan, reports: readonly LoadReport[], elapsedMs: number): LoadFigures {
-  const latency = new LatencyHistogram();
-  const connect = new LatencyHistogram();
-  for (const report of reports) {
-    latency.add(report.latency);
-    connect.add(report.connect);
-  }
   const sum = (pick: (report: LoadReport) => number): number => reports.reduce((total, r) => total + pick(r), 0);
   const { states, ...judged } = reports.reduce((total, report) => addJudged(total, report.judged), NO_JUDGED);
   const digests = Object.keys(states);
@@ -47,8 +41,8 @@ export function figuresOf(plan: LoadPlan, reports: readonly LoadReport[], elapse
   return {
     seconds: Math.round(elapsedMs / 100) / 10,
     ...counts,
-    latencyMs: latency.percentiles(),
-    connectMs: connect.percentiles(),
+    latencyMs: percentilesOf(reports.map((report) => report.latency)),
+    connectMs: percentilesOf(reports.map((report) => report.connect)),
     messages: sum((report) => report.messages),
     kvs: sum((report) => report.kvs),
     bytes: sum((report) => report.bytes),

@@ -1,5 +1,5 @@
+import { createHistogram, type RecordableHistogram } from "node:perf_hooks";
 import type { BadWay } from "./load-plan.ts";
-import { type HistogramData, LatencyHistogram } from "./latency-histogram.ts";
 
 /** What the judged clients of a process came to. */
 export interface JudgedFigures {
@@ -26,9 +26,9 @@ export interface LoadReport {
   /** Light clients that are in sync now. */
   readonly inSync: number;
   /** From the server seeing a change to the client having it. */
-  readonly latency: HistogramData;
+  readonly latency: Uint8Array;
   /** From the dial to in-sync. */
-  readonly connect: HistogramData;
+  readonly connect: Uint8Array;
   readonly messages: number;
   readonly kvs: number;
   readonly bytes: number;
@@ -46,8 +46,8 @@ export interface LoadReport {
 
 /** Where light and bad clients count. */
 export class LoadRecord {
-  readonly latency: LatencyHistogram = new LatencyHistogram();
-  readonly connect: LatencyHistogram = new LatencyHistogram();
+  readonly latency: RecordableHistogram = createHistogram();
+  readonly connect: RecordableHistogram = createHistogram();
   readonly endings: Record<string, number> = {};
   readonly badEndings: Partial<Record<BadWay, Record<string, number>>> = {};
   messages = 0;

@@ -70,8 +70,8 @@ export class LoadWorker {
     const { user, system } = process.cpuUsage();
     return {
       inSync: this.#light.filter(({ isInSync }) => isInSync).length,
-      latency: latency.data(),
-      connect: connect.data(),
+      latency: latency.export(),
+      connect: connect.export(),
       messages,
       kvs,
       bytes,

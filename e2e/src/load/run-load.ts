@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from "node:timers/promises";
 import { type LoadPlan, splitPlan } from "./load-plan.ts";
 import { figuresOf, type LoadFigures } from "./load-figures.ts";
 import { WorkerProcess } from "./worker-process.ts";
@@ -36,7 +37,8 @@ export async function runLoad(run: LoadRun): Promise<LoadFigures> {
   try {
     let leftMs = seconds * 1000;
     while (leftMs > 0 && !signal.aborted) {
-      await pause(Math.min(progressMs, leftMs), signal);
+      // An abort only ends the pause early.
+      await sleep(Math.min(progressMs, leftMs), undefined, { signal }).catch(() => {});
       leftMs = seconds * 1000 - (performance.now() - startMs);
       const soFar = await figures();
       if (leftMs > 0) run.onProgress(soFar);
@@ -45,27 +47,11 @@ export async function runLoad(run: LoadRun): Promise<LoadFigures> {
     const settleEndMs = performance.now() + settleSeconds * 1000;
     let last = await figures();
     while ((last.problems.length > 0 || !isSettled(last)) && performance.now() < settleEndMs) {
-      await new Promise((resolve) => setTimeout(resolve, SETTLE_LOOK_MS));
+      await sleep(SETTLE_LOOK_MS);
       last = await figures();
     }
     return last;
   } finally {
     await Promise.all(workers.map((worker) => worker.stop()));
   }
-}
-
-function pause(ms: number, signal: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    if (signal.aborted) {
-      resolve();
-      return;
-    }
-    const done = (): void => {
-      clearTimeout(timer);
-      signal.removeEventListener("abort", done);
-      resolve();
-    };
-    const timer = setTimeout(done, ms);
-    signal.addEventListener("abort", done);
-  });
 }

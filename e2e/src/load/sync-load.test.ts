@@ -37,7 +37,6 @@ before(async () => {
     env: {
       DATASTORE_TYPE: "file",
       BULRUSH_DATASTORE_DIR: directory,
-      TYPHA_LOGFILEPATH: "none",
       TYPHA_SERVERHOST: "127.0.0.1",
       TYPHA_SERVERPORT: String(port),
       TYPHA_ADMINPORT: String(adminPort),

@@ -12,7 +12,10 @@ export class WorkerProcess {
 
   /** @param program What runs when it is started with {@link WORKER_ARGUMENT}. */
   constructor(program: string, plan: LoadPlan) {
-    this.#child = fork(program, [WORKER_ARGUMENT], { stdio: ["ignore", "inherit", "inherit", "ipc"] });
+    this.#child = fork(program, [WORKER_ARGUMENT], {
+      stdio: ["ignore", "inherit", "inherit", "ipc"],
+      serialization: "advanced",
+    });
     this.#child.on("message", (message: FromWorker) => {
       if (message.type === "failed") this.#fail(new Error(message.message));
       else this.#waiting.shift()?.resolve(message.report);

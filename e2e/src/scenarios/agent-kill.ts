@@ -1,3 +1,4 @@
+import { waitFor } from "@bulrush/testkit";
 import { checkTraffic, nftGeneration, startGuardedTraffic, startGuardedWorld } from "../harness/lab/guarded-fixture.ts";
 import type { Scenario } from "./scenario.ts";
 
@@ -18,7 +19,7 @@ export const agentKill: Scenario = {
         traffic.reset();
         await Promise.all(["host-a", "host-b"].map((host) => session.cluster.agent(host).stop("SIGKILL")));
         // New connections and datagrams keep coming while nobody is there: wait for a good number of them.
-        await until(() => traffic.report().every(({ sent }) => sent > 30));
+        await waitFor(() => traffic.report().every(({ sent }) => sent > 30));
         ({ longestGapMs } = longest(
           longestGapMs,
           checkTraffic(traffic.report(), "While the agents were dead", MAX_GAP_MS),
@@ -28,7 +29,7 @@ export const agentKill: Scenario = {
         const env = round % 2 === 0 ? { FELIX_STATEDIR: "none" } : {};
         for (const host of ["host-a", "host-b"]) session.cluster.startAgent(host, env);
         await session.refresh();
-        await until(() => traffic.report().every(({ sent }) => sent > 30));
+        await waitFor(() => traffic.report().every(({ sent }) => sent > 30));
         ({ longestGapMs } = longest(
           longestGapMs,
           checkTraffic(traffic.report(), "While the agents restarted", MAX_GAP_MS),
@@ -50,13 +51,4 @@ export const agentKill: Scenario = {
 
 function longest(known: number, found: { readonly longestGapMs: number }): { longestGapMs: number } {
   return { longestGapMs: Math.max(known, found.longestGapMs) };
-}
-
-/** Waits until something holds. The caller's traffic is what makes it hold. */
-export async function until(condition: () => boolean, timeoutMs = 240_000): Promise<void> {
-  const deadlineMs = performance.now() + timeoutMs;
-  while (!condition()) {
-    if (performance.now() > deadlineMs) throw new Error("What was waited for did not come");
-    await new Promise((resolve) => setTimeout(resolve, 10));
-  }
 }

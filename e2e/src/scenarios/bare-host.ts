@@ -1,8 +1,9 @@
+import { must } from "@bulrush/base";
 import { parseAddress } from "@bulrush/ip";
-import { CALICO_V3, type Resource } from "@bulrush/model";
+import type { Resource } from "@bulrush/model";
 import type { HostPlan } from "../harness/lab/plan.ts";
 import { type Expected, LoneAgent } from "../harness/lab/standalone-agent.ts";
-import { required } from "./required.ts";
+import { calico } from "../harness/resources.ts";
 import type { Scenario } from "./scenario.ts";
 
 const HOSTS: readonly [HostPlan, ...HostPlan[]] = [
@@ -15,11 +16,7 @@ export const TCP_PORTS = [22, 2379, 80, 8080, 8081] as const;
 const UDP_PORTS = [53, 5000] as const;
 
 function host(name: string, address: string): HostPlan {
-  return { name, addresses: [required(parseAddress(address), address)] };
-}
-
-function calico(kind: string, name: string, spec: object, labels: Readonly<Record<string, string>> = {}): Resource {
-  return { apiVersion: CALICO_V3, kind, metadata: { name, labels }, spec };
+  return { name, addresses: [must(parseAddress(address), address)] };
 }
 
 const ENDPOINT: Resource = calico(
@@ -148,7 +145,7 @@ export const bareHost: Scenario = {
         }
       }
       // What is enforced outlives the agent, and the next one takes it over.
-      const last = required(STEPS[4], "a step");
+      const last = must(STEPS[4], "a step");
       lab.write(last.resources);
       await lab.reaches(last.name, expectations(lab, last));
       await lab.agent.stop("SIGKILL");

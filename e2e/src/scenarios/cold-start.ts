@@ -1,12 +1,13 @@
 import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { must } from "@bulrush/base";
 import type { Resource } from "@bulrush/model";
+import { waitFor } from "@bulrush/testkit";
 import { skipWithoutKube } from "../harness/kube/binaries.ts";
 import type { LabCluster } from "../harness/lab/cluster.ts";
 import type { LabSession } from "../harness/lab/session.ts";
 import type { Traffic, TrafficReport } from "../harness/lab/traffic.ts";
 import { writeManifest } from "../harness/lab/write-manifest.ts";
-import { until } from "./agent-kill.ts";
 import { openDirectCluster } from "./direct.ts";
 import {
   checkTraffic,
@@ -15,7 +16,6 @@ import {
   startGuardedWorld,
   WORK_DIR,
 } from "../harness/lab/guarded-fixture.ts";
-import { required } from "./required.ts";
 import type { Scenario } from "./scenario.ts";
 
 const WAIT_MS = 240_000;
@@ -84,7 +84,7 @@ async function withoutTypha(rounds: number, progress: Progress): Promise<number>
       const traffic = await startGuardedTraffic({ cluster });
       await store.server.restart();
       // It answers before it has opened its stores.
-      await patiently(() => write(formerFriend()));
+      await waitFor(() => write(formerFriend()), { timeoutMs: WAIT_MS });
       const isOver = await closedFor(traffic, "friend friend-far connects");
       if (!isOver) throw new Error("The former friend still makes connections");
       const others = traffic.report().filter(({ name }) => !name.includes("friend-far"));
@@ -102,28 +102,16 @@ async function withoutTypha(rounds: number, progress: Progress): Promise<number>
   return enforcedMs;
 }
 
-/** Tries until it works. */
-async function patiently(work: () => Promise<void>): Promise<void> {
-  for (const endMs = performance.now() + WAIT_MS; ; ) {
-    try {
-      return await work();
-    } catch (error) {
-      if (performance.now() > endMs) throw error;
-      await new Promise((resolve) => setTimeout(resolve, 100));
-    }
-  }
-}
-
 /** Whether a flow stops to get through: of a good number of tries none does. */
 async function closedFor(traffic: Traffic, flow: string): Promise<boolean> {
   const now = (): TrafficReport =>
-    required(
+    must(
       traffic.report().find(({ name }) => name === flow),
       flow,
     );
   for (const endMs = performance.now() + WAIT_MS; performance.now() < endMs; ) {
     const before = now();
-    await until(() => now().sent >= before.sent + 30, WAIT_MS);
+    await waitFor(() => now().sent >= before.sent + 30, { timeoutMs: WAIT_MS });
     if (now().delivered === before.delivered) return true;
   }
   return false;
@@ -140,17 +128,19 @@ function formerFriend(): Resource[] {
 
 /** How long after its start the agent let friends through, in milliseconds. */
 async function rebootRound(cluster: LabCluster, workDir: string, stopAbove: () => Promise<unknown>): Promise<number> {
-  await until(() => existsSync(join(workDir, `state-${HOST}`, "base")), WAIT_MS);
+  await waitFor(() => existsSync(join(workDir, `state-${HOST}`, "base")), { timeoutMs: WAIT_MS });
   await Promise.all([cluster.agent(HOST).stop("SIGKILL"), stopAbove()]);
   reboot(cluster);
   const traffic = await startGuardedTraffic({ cluster }, [], { isOpen: false });
-  await until(() => traffic.report().every(({ sent }) => sent > 5), WAIT_MS);
+  await waitFor(() => traffic.report().every(({ sent }) => sent > 5), { timeoutMs: WAIT_MS });
   const startedMs = performance.now();
   cluster.startAgent(HOST);
   // A connect that was dropped waits for the kernel's next try, for longer and longer: the others go on at once.
   const counting = (): TrafficReport[] =>
     traffic.report().filter(({ name }) => !(name.startsWith("friend") && name.endsWith("established")));
-  await until(() => counting().every(({ name, delivered }) => !name.startsWith("friend") || delivered > 0), WAIT_MS);
+  await waitFor(() => counting().every(({ name, delivered }) => !name.startsWith("friend") || delivered > 0), {
+    timeoutMs: WAIT_MS,
+  });
   const tookMs = Math.round(performance.now() - startedMs);
   // From before the agent was there until now.
   checkTraffic(counting(), "After the reboot, with nobody above", Number.POSITIVE_INFINITY);
@@ -160,7 +150,7 @@ async function rebootRound(cluster: LabCluster, workDir: string, stopAbove: () =
 
 /** The host as a boot leaves it: new devices, no rules, no routes to pods, and it forwards nothing. */
 function reboot({ network, prober }: LabCluster): void {
-  const host = required(network.host(HOST), HOST).plan;
+  const host = must(network.host(HOST), HOST).plan;
   const pods = network.pods.filter(({ plan }) => plan.host === HOST);
   for (const { plan, namespace } of pods) {
     prober.remove(namespace);
@@ -186,7 +176,7 @@ async function differences(session: LabSession, round: number): Promise<void> {
   writeManifest(manifests, formerFriend());
   cluster.startTypha();
   await session.refresh(WAIT_MS);
-  await until(() => traffic.report().every(({ sent }) => sent > 5), WAIT_MS);
+  await waitFor(() => traffic.report().every(({ sent }) => sent > 5), { timeoutMs: WAIT_MS });
   // The flows of the former friend that are known stay; whether it can make new ones is probed below.
   const others = traffic.report().filter(({ name }) => !name.includes("friend-far"));
   checkTraffic(others, `Round ${round}, while Typha came back`, MAX_GAP_MS);

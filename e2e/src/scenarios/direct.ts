@@ -8,7 +8,6 @@ import { cellsOf, loadOracleCases, type OracleCase, type OracleStep } from "../h
 import { OracleWorld } from "../harness/oracles/network-policy-fixture.ts";
 import { WORK_DIR } from "../harness/lab/guarded-fixture.ts";
 import { someCases } from "./oracle-kernel.ts";
-import { required } from "./required.ts";
 import type { Scenario } from "./scenario.ts";
 
 /** The address of the Service `kubernetes`: that of the fabric's loopback device here. */
@@ -44,7 +43,7 @@ export async function openDirectCluster(
       CALICO_API_GROUP: "projectcalico.org/v3",
     },
   });
-  return { cluster, store: required(opened, "a store") };
+  return { cluster, store: must(opened, "a store") };
 }
 
 /**
@@ -80,8 +79,8 @@ class DirectCluster {
   async reaches(step: OracleStep, what: string): Promise<number> {
     const { network, prober } = this.#cluster;
     const cells = cellsOf(step).map((cell) => {
-      const [from, to] = [required(network.pod(cell.from), cell.from), required(network.pod(cell.to), cell.to)];
-      const address = required(to.plan.addresses[0], `an address of ${cell.to}`);
+      const [from, to] = [must(network.pod(cell.from), cell.from), must(network.pod(cell.to), cell.to)];
+      const address = must(to.plan.addresses[0], `an address of ${cell.to}`);
       return { ...cell, probe: { ...cell, from: from.namespace, to: address, expect: cell.connects } };
     });
     const deadlineMs = performance.now() + WAIT_MS;

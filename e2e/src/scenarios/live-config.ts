@@ -2,9 +2,9 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { FELIX_TABLE } from "@bulrush/config";
 import { CALICO_V3, type Resource } from "@bulrush/model";
+import { waitFor } from "@bulrush/testkit";
 import type { LabSession } from "../harness/lab/session.ts";
 import { writeManifest } from "../harness/lab/write-manifest.ts";
-import { until } from "./agent-kill.ts";
 import { type FieldValue, FIELD_VALUES } from "./felix-values.ts";
 import {
   checkTraffic,
@@ -84,12 +84,15 @@ async function taken({ logs, session }: World, fields: readonly FieldValue[], wh
     [...expected("live"), ...expected("graph")].filter((name) => !(name in done)).map((name) => `${name} on ${host}`);
   const all = (log: AgentLog): Settings => ({ ...log.taken("live"), ...log.taken("graph") });
   let left: string[] = [];
-  await until(() => {
-    left = logs.flatMap((log) => missing(log, all(log)));
-    const dead = HOSTS.filter((host) => !session.cluster.agent(host).isRunning);
-    if (dead.length > 0) throw new Error(`${what}: the agent of ${dead.join(", ")} has ended`);
-    return left.length === 0;
-  }, WAIT_MS).catch((error: Error) => {
+  await waitFor(
+    () => {
+      left = logs.flatMap((log) => missing(log, all(log)));
+      const dead = HOSTS.filter((host) => !session.cluster.agent(host).isRunning);
+      if (dead.length > 0) throw new Error(`${what}: the agent of ${dead.join(", ")} has ended`);
+      return left.length === 0;
+    },
+    { timeoutMs: WAIT_MS },
+  ).catch((error: Error) => {
     throw new Error(`${what}: ${error.message}; not taken up: ${left.join(", ")}`);
   });
   for (const log of logs) {
@@ -134,14 +137,17 @@ async function precedence({ logs }: World): Promise<void> {
     felixConfiguration("some", [], { logPrefix: "of-some", nodeSelector: "has(kubernetes.io/hostname) || all()" }),
     felixConfiguration("node.host-b", [], { logPrefix: "of-one" }),
   );
-  await until(() => {
-    const [a = "", b = ""] = said("LogPrefix");
-    return a.startsWith("of-some (") && b.startsWith("of-one (");
-  }, WAIT_MS).catch(() => {
+  await waitFor(
+    () => {
+      const [a = "", b = ""] = said("LogPrefix");
+      return a.startsWith("of-some (") && b.startsWith("of-one (");
+    },
+    { timeoutMs: WAIT_MS },
+  ).catch(() => {
     throw new Error(`Precedence of configurations: found ${said("LogPrefix").join(" and ")}`);
   });
   write();
-  await until(() => said("LogPrefix").every((text) => text === "(default)"), WAIT_MS);
+  await waitFor(() => said("LogPrefix").every((text) => text === "(default)"), { timeoutMs: WAIT_MS });
 }
 
 /** Both agents end, each asking for another process, though what they hold is saved. */
@@ -150,7 +156,7 @@ async function restarted({ logs, session }: World, fields: readonly FieldValue[]
   for (const host of HOSTS) void session.cluster.agent(host).exited.then((code) => ended.set(host, code));
   for (const log of logs) log.forget();
   write(felixConfiguration("default", fields));
-  await until(() => ended.size === HOSTS.length, WAIT_MS).catch((error: Error) => {
+  await waitFor(() => ended.size === HOSTS.length, { timeoutMs: WAIT_MS }).catch((error: Error) => {
     throw new Error(`A restart: ${error.message}; ended: ${[...ended.keys()].join(", ")}`);
   });
   for (const [host, code] of ended)
@@ -179,7 +185,7 @@ export const liveConfig: Scenario = {
       progress(`${graph.length} fields are of the graph`);
       await precedence(world);
       if (!quick) await oneByOne(world, [...live, ...graph], progress);
-      await until(() => traffic.report().every(({ sent }) => sent > 30), WAIT_MS);
+      await waitFor(() => traffic.report().every(({ sent }) => sent > 30), { timeoutMs: WAIT_MS });
       const { longestGapMs } = checkTraffic(traffic.report(), "While settings changed", MAX_GAP_MS);
       await traffic.stop();
       if (pids() !== before) throw new Error("An agent was started again");

@@ -1,10 +1,10 @@
+import { must } from "@bulrush/base";
 import { convertResources } from "@bulrush/convert";
 import { formatAddress, formatCidr, cidrOf, parseAddress } from "@bulrush/ip";
 import { CALICO_V3, type Resource } from "@bulrush/model";
 import { openRouteConnection } from "@bulrush/netlink";
 import { planLab } from "../harness/lab/plan.ts";
 import { type Expected, LoneAgent } from "../harness/lab/standalone-agent.ts";
-import { required } from "./required.ts";
 import type { Scenario } from "./scenario.ts";
 
 /** linux/rtnetlink.h and linux/neighbour.h. */
@@ -82,7 +82,7 @@ class OtherCni {
   constructor(prefix: string) {
     this.#prefix = prefix;
     this.#host = `host-${prefix}`;
-    const address = required(parseAddress("192.0.2.1"), "an address");
+    const address = must(parseAddress("192.0.2.1"), "an address");
     this.lab = new LoneAgent([{ name: this.#host, addresses: [address] }], {
       FELIX_INTERFACEPREFIX: prefix,
       FELIX_ROUTESYNCDISABLED: "true",
@@ -102,7 +102,7 @@ class OtherCni {
       if (!plan.interfaceName.startsWith(this.#prefix)) throw new Error(`A pod's interface is ${plan.interfaceName}`);
       const { namespace } = network.addPod(plan);
       prober.serve(namespace, "TCP", PORT);
-      const device = required(routes.link(plan.interfaceName), plan.interfaceName).index;
+      const device = must(routes.link(plan.interfaceName), plan.interfaceName).index;
       for (const address of plan.addresses)
         routes.write({ kind: "replace-route", route: { destination: formatCidr(cidrOf(address)), device } });
       if (plan.name === "world/server")
@@ -112,7 +112,7 @@ class OtherCni {
   }
 
   #routes(): ReturnType<typeof openRouteConnection> {
-    const { namespace } = required(this.lab.network.host(this.#host), this.#host);
+    const { namespace } = must(this.lab.network.host(this.#host), this.#host);
     return namespace.run(() => openRouteConnection());
   }
 
@@ -135,9 +135,9 @@ class OtherCni {
   async allows(allowed: Pod | undefined): Promise<void> {
     this.lab.write(world(this.#host, allowed));
     const expected = PODS.filter((pod) => pod !== "server").map((pod): Expected => {
-      const [from, to] = [pod, "server"].map((name) => required(this.lab.network.pod(`world/${name}`), name));
-      const [source, target] = [required(from, pod), required(to, "server")];
-      const address = required(target.plan.addresses[0], "an address");
+      const [from, to] = [pod, "server"].map((name) => must(this.lab.network.pod(`world/${name}`), name));
+      const [source, target] = [must(from, pod), must(to, "server")];
+      const address = must(target.plan.addresses[0], "an address");
       const what = `${pod} -> server (${formatAddress(address)})`;
       return { what, from: source.namespace, to: address, protocol: "TCP", port: PORT, connects: pod === allowed };
     });

@@ -1,7 +1,7 @@
+import assert from "node:assert/strict";
 import { join } from "node:path";
-import { tempDirectory } from "@bulrush/testkit";
+import { FaultProxy, tempDirectory, waitFor } from "@bulrush/testkit";
 import { SetFiles } from "../harness/fleet/set-files.ts";
-import { TcpGate } from "../harness/fleet/tcp-gate.ts";
 import { TyphaProcesses } from "../harness/fleet/typha-processes.ts";
 import { LabNetwork } from "../harness/lab/network.ts";
 import { figuresOf, type LoadFigures } from "../load/load-figures.ts";
@@ -19,7 +19,7 @@ const LOOK_MS = 200;
 
 /**
  * ```
- *   manifests ─watch─> 3 bulrush-typha processes <─ TcpGate, which counts bytes <─mTLS─ processes of judged clients
+ *   manifests ─watch─> 3 bulrush-typha processes <─ FaultProxy, which counts bytes <─mTLS─ processes of judged clients
  * ```
  */
 export const rollingRestart: Scenario = {
@@ -32,11 +32,11 @@ export const rollingRestart: Scenario = {
     const keys = quick ? 6000 : 50_000;
     const workDir = tempDirectory();
     // On a busy machine it may take minutes until a process of fifty clients has its turn.
-    const typhas = await TyphaProcesses.create(workDir, join(workDir, "manifests"), {
+    const typhas = new TyphaProcesses(workDir, join(workDir, "manifests"), {
       TYPHA_SERVERHANDSHAKETIMEOUTSECS: "300",
       TYPHA_SERVERPONGTIMEOUTSECS: "900",
     });
-    const gates = await Promise.all(TYPHAS.map(() => TcpGate.open()));
+    const gates = await Promise.all(TYPHAS.map(() => FaultProxy.start()));
     const servedBytes = (): number => gates.reduce((sum, { servedBytes: bytes }) => sum + bytes, 0);
     const servers = gates.map(({ port }) => ({ host: "127.0.0.1", port }));
     const plan = { ...judgedPlan({ servers, tls: typhas.tls, judged: clients }), dialTimeoutMs: 120_000 };
@@ -45,22 +45,20 @@ export const rollingRestart: Scenario = {
       typhas.check();
       return figuresOf(plan, await Promise.all(workers.map((worker) => worker.report())), 0);
     };
-    /** Resolves once all clients have the same, and this many keys at least. */
-    const settled = async (): Promise<LoadFigures> => {
-      for (const endMs = performance.now() + WAIT_MS; performance.now() < endMs; ) {
-        const now = await figures();
-        if (now.problems.length === 0 && now.judged.keys >= keys) return now;
-        await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
-      }
-      throw new Error(`They did not settle: ${(await figures()).problems.join("; ")}`);
+    const hasSettled = async (): Promise<LoadFigures | false> => {
+      const now = await figures();
+      assert.deepEqual(now.problems, []);
+      return now.judged.keys >= keys && now;
     };
+    const settled = () =>
+      waitFor("all clients have every key", hasSettled, { timeoutMs: WAIT_MS, intervalMs: LOOK_MS });
     try {
       new SetFiles(join(workDir, "manifests")).setMany(keys);
       for (const [i, gate] of gates.entries()) {
         typhas.start(i);
-        gate.target = typhas.address(i).port;
+        gate.targetPort = typhas.address(i).port;
       }
-      for (const i of TYPHAS) await typhas.ready(i);
+      for (const i of TYPHAS) await typhas.readiness(i, true);
       for (const part of splitPlan(plan, quick ? 1 : 6)) {
         workers.push(new WorkerProcess(join(REPOSITORY, "e2e/src/load/main.ts"), part));
       }
@@ -73,7 +71,7 @@ export const rollingRestart: Scenario = {
         if (code !== 0) throw new Error(`Typha ${i} ended with ${code} at SIGTERM`);
         typhas.start(i);
         // As Kubernetes does it: the next one only when this one is ready.
-        await typhas.ready(i);
+        await typhas.readiness(i, true);
         await settled();
         progress(`Typha ${i} was restarted; ${servedBytes() - startBytes} bytes so far`);
       }

@@ -1,27 +1,24 @@
+import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
+import { must } from "@bulrush/base";
 import { loadManifests } from "@bulrush/datastore/manifests";
 import { parseAddress } from "@bulrush/ip";
-import { CALICO_V3, isObject, type Resource } from "@bulrush/model";
+import { isObject, type Resource } from "@bulrush/model";
 import { openRouteConnection } from "@bulrush/netlink";
+import { waitFor } from "@bulrush/testkit";
 import type { HostPlan } from "../harness/lab/plan.ts";
 import { LoneAgent } from "../harness/lab/standalone-agent.ts";
-import { required } from "./required.ts";
+import { calico } from "../harness/resources.ts";
 import type { Scenario } from "./scenario.ts";
 
 const HOSTS = ["host-a", "host-b", "host-c"] as const;
 const WAIT_MS = 240_000;
 const DEVICE = "vxlan.calico";
-/** Between two looks. */
-const POLL_MS = 50;
 
 function plan(name: string, i: number): HostPlan {
   const address = `192.0.2.${i + 1}`;
-  return { name, addresses: [required(parseAddress(address), address)] };
-}
-
-function calico(kind: string, name: string, spec: object, labels: Readonly<Record<string, string>> = {}): Resource {
-  return { apiVersion: CALICO_V3, kind, metadata: { name, labels }, spec };
+  return { name, addresses: [must(parseAddress(address), address)] };
 }
 
 const pool = (name: string, cidr: string, more: object = {}): Resource =>
@@ -82,7 +79,7 @@ class Addresses {
   /** The addresses of the devices, in order of HOSTS; "" without a device or an address. */
   devices(): readonly string[] {
     return HOSTS.map((host) => {
-      const { namespace } = required(this.lab.network.host(host), host);
+      const { namespace } = must(this.lab.network.host(host), host);
       const routes = namespace.run(() => openRouteConnection());
       try {
         const device = routes.link(DEVICE)?.index;
@@ -96,8 +93,7 @@ class Addresses {
 
   /** Waits until Nodes, IPAM and devices are as the step wants them. The addresses. */
   async reaches(step: Step): Promise<readonly string[]> {
-    const deadlineMs = performance.now() + WAIT_MS;
-    for (;;) {
+    const reached = async (): Promise<readonly string[]> => {
       const { addresses, handles } = await this.stored();
       const devices = this.devices();
       const given = addresses.filter((address) => address !== "");
@@ -106,13 +102,11 @@ class Addresses {
         new Set(given).size === given.length &&
         handles === given.length &&
         devices.join() === addresses.join();
-      if (isRight) return addresses;
-      for (const host of HOSTS)
-        if (!this.lab.agentOf(host).isRunning) throw new Error(`${step.name}: the agent of ${host} has ended`);
-      if (performance.now() > deadlineMs)
-        throw new Error(`${step.name}: nodes ${addresses.join()}, devices ${devices.join()}, ${handles} handles`);
-      await new Promise((resolve) => setTimeout(resolve, POLL_MS));
-    }
+      assert.ok(isRight, `nodes ${addresses.join()}, devices ${devices.join()}, ${handles} handles`);
+      return addresses;
+    };
+    const onRetry = (): void => HOSTS.forEach((host) => this.lab.agentOf(host).assertRunning());
+    return waitFor(step.name, reached, { timeoutMs: WAIT_MS, onRetry });
   }
 }
 
@@ -140,7 +134,7 @@ export const tunnelAddress: Scenario = {
         }
       }
       rmSync(join(world.lab.directory, "pools.json"));
-      await world.reaches(required(STEPS[0], "a step"));
+      await world.reaches(must(STEPS[0], "a step"));
     } catch (error) {
       const logs = HOSTS.map((host) => `--- agent ${host}\n${world.lab.agentOf(host).logTail()}`);
       throw new Error(`${logs.join("\n")}\n${(error as Error).message}`);

@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { must, seededRandom, systemClock } from "@bulrush/base";
 import { tlsFromParameters } from "@bulrush/sync-client";
-import { tempDirectory, testRandom } from "@bulrush/testkit";
+import { tempDirectory, testRandom, waitFor } from "@bulrush/testkit";
 import { FleetClient } from "../harness/fleet/fleet-client.ts";
 import { EtcdSets, writeMany } from "../harness/fleet/etcd-sets.ts";
 import { SetModel } from "../harness/fleet/set-model.ts";
@@ -10,7 +10,6 @@ import { LabNetwork } from "../harness/lab/network.ts";
 import { JudgedClient } from "../load/verifying-client.ts";
 import type { LoadPlan } from "../load/load-plan.ts";
 import { runLoad } from "../load/run-load.ts";
-import { until } from "./agent-kill.ts";
 import type { Scenario } from "./scenario.ts";
 import { REPOSITORY } from "../harness/paths.ts";
 
@@ -48,7 +47,7 @@ function loadPlan(quick: boolean, typhas: TyphaProcesses): LoadPlan {
 
 /**
  * ```
- *   etcd <─TcpProxy─ 3 bulrush-typha processes <─mTLS─ bulrush-sync-load's processes: light, judged, bad, storms
+ *   etcd <─FaultProxy─ 3 bulrush-typha processes <─mTLS─ bulrush-sync-load's processes: light, judged, bad, storms
  *           cut          ^  SIGKILL, SIGTERM, SIGSTOP         <─ here: a client pinned to each Typha, some that roam
  * ```
  * Contents change all the time, and names come and go: in the short form only while nobody is disturbed. A name never
@@ -70,9 +69,9 @@ export const typhaChaosProcesses: Scenario = {
     const proxies = await Promise.all(TYPHAS.map(() => store.proxy()));
     const datastore = (index: number): Readonly<Record<string, string>> => ({
       DATASTORE_TYPE: "etcdv3",
-      ETCD_ENDPOINTS: must(proxies[index], "a proxy").endpoint,
+      ETCD_ENDPOINTS: must(proxies[index], "a proxy").url,
     });
-    const typhas = await TyphaProcesses.create(workDir, datastore, {
+    const typhas = new TyphaProcesses(workDir, datastore, {
       TYPHA_SERVERPINGINTERVALSECS: "2",
       TYPHA_SERVERPONGTIMEOUTSECS: "10",
       TYPHA_STALEAFTERSECS: STALE_SECS,
@@ -114,7 +113,7 @@ export const typhaChaosProcesses: Scenario = {
     };
     /** All are in sync and have what etcd has. @throws Error that says who is not. */
     const calm = async (): Promise<void> => {
-      await until(isCalm, WAIT_MS).catch((error: unknown) => {
+      await waitFor(isCalm, { timeoutMs: WAIT_MS }).catch((error: unknown) => {
         const late = clients.flatMap((one, i) => {
           const { phase, status, lastError, serverName } = one.client.state();
           const isGood = one.isInSync && phase === "streaming" && sets.isHeldBy(one);
@@ -147,12 +146,12 @@ export const typhaChaosProcesses: Scenario = {
       await noteMemory();
       if (action === "cut" || action === "stale") {
         const proxy = must(proxies[index], "a proxy");
-        await typhas.ready(index);
+        await typhas.readiness(index, true);
         proxy.blackHole();
         // Long enough to be noticed, or too short for it.
-        if (action === "stale") await typhas.unready(index);
+        if (action === "stale") await typhas.readiness(index, false);
         else await new Promise((resolve) => setTimeout(resolve, CUT_MS));
-        proxy.mend();
+        proxy.restore();
         return;
       }
       if (action === "freeze") {
@@ -163,7 +162,7 @@ export const typhaChaosProcesses: Scenario = {
       }
       const code = await typhas.stop(index, action);
       if (action === "SIGTERM" && code !== 0) throw new Error(`Typha ${index} ended with ${code} at SIGTERM`);
-      await until(() => pinned[index]?.client.state().phase !== "streaming", WAIT_MS);
+      await waitFor(() => pinned[index]?.client.state().phase !== "streaming", { timeoutMs: WAIT_MS });
       typhas.start(index);
     };
 
@@ -194,7 +193,7 @@ export const typhaChaosProcesses: Scenario = {
         written.catch((error: unknown) => (failure = error as Error));
         try {
           await disturb(step);
-          await until(() => pinned.every((one) => one.client.state().phase === "streaming"), WAIT_MS);
+          await waitFor(() => pinned.every((one) => one.client.state().phase === "streaming"), { timeoutMs: WAIT_MS });
         } finally {
           end.abort();
           await written.catch(() => {});
@@ -208,7 +207,7 @@ export const typhaChaosProcesses: Scenario = {
       await noteMemory();
       // One that begins only now can have no state but the last.
       judge.start();
-      await until(() => judge.figures().inSync === 1, WAIT_MS);
+      await waitFor(() => judge.figures().inSync === 1, { timeoutMs: WAIT_MS });
       abort.abort();
       const figures = await load;
       if (figures.problems.length > 0) throw new Error(figures.problems.join("\n"));
@@ -233,7 +232,7 @@ export const typhaChaosProcesses: Scenario = {
       abort.abort();
       await Promise.all([judge.stop(), ...clients.map((one) => one.client.stop())]);
       await typhas.stopAll();
-      for (const proxy of proxies) proxy.stop();
+      for (const proxy of proxies) proxy.close();
       await store.stop();
     }
   },

@@ -1,11 +1,10 @@
 import { seededRandom, systemClock } from "@bulrush/base";
-import { testRandom } from "@bulrush/testkit";
+import { testRandom, waitFor } from "@bulrush/testkit";
 import { BAD_WAYS } from "../harness/fleet/bad-peer.ts";
 import { MemoryStore } from "../harness/fleet/memory-store.ts";
 import { SetModel } from "../harness/fleet/set-model.ts";
 import { TyphaFleet } from "../harness/fleet/typha-fleet.ts";
 import { LabNetwork } from "../harness/lab/network.ts";
-import { until } from "./agent-kill.ts";
 import type { Scenario } from "./scenario.ts";
 
 const TYPHAS = [0, 1, 2] as const;
@@ -25,7 +24,7 @@ export const typhaChaos: Scenario = {
     const settings = { TYPHA_STALEAFTERSECS: "6", TYPHA_SERVERPINGINTERVALSECS: "1", TYPHA_SERVERPONGTIMEOUTSECS: "5" };
     const clock = systemClock({ keepAlive: true });
     const store = new MemoryStore();
-    const fleet = await TyphaFleet.create({ store, clock, random: testRandom, settings });
+    const fleet = new TyphaFleet({ store, clock, random: testRandom, settings });
     const beat = setInterval(() => store.beat(), 500);
     const sets = new SetModel(store);
     let version = 0;
@@ -73,7 +72,7 @@ export const typhaChaos: Scenario = {
       for (let i = 0; i < 500; i++) add();
       for (const i of TYPHAS) await fleet.startTypha(i);
       await fleet.addClients(clients, WAIT_MS);
-      await until(() => fleet.clients.every((client) => sets.isHeldBy(client)), WAIT_MS);
+      await waitFor(() => fleet.clients.every((client) => sets.isHeldBy(client)), { timeoutMs: WAIT_MS });
       const startBytes = process.memoryUsage().heapUsed;
       for (let step = 0; step < steps; step++) {
         // Whatever else happens, things change all the time.
@@ -87,7 +86,9 @@ export const typhaChaos: Scenario = {
       progress("all is mended");
       await Promise.all(restarts.values());
       actions["mend"]?.();
-      await until(() => fleet.clients.every((client) => client.isInSync && sets.isHeldBy(client)), WAIT_MS);
+      await waitFor(() => fleet.clients.every((client) => client.isInSync && sets.isHeldBy(client)), {
+        timeoutMs: WAIT_MS,
+      });
       const wrongDeletes = fleet.clients.reduce((sum, client) => sum + client.wrongDeletes, 0);
       if (wrongDeletes > 0) throw new Error(`${wrongDeletes} keys were deleted that are there`);
       const growth = process.memoryUsage().heapUsed - startBytes;

@@ -1,4 +1,4 @@
-import { until } from "./agent-kill.ts";
+import { waitFor } from "@bulrush/testkit";
 import { checkTraffic, nftGeneration, startGuardedTraffic, startGuardedWorld } from "../harness/lab/guarded-fixture.ts";
 import type { Scenario } from "./scenario.ts";
 
@@ -19,7 +19,7 @@ export const typhaKill: Scenario = {
       for (let round = 1; round <= rounds; round++) {
         traffic.reset();
         await session.cluster.typha.stop("SIGKILL");
-        await until(() => traffic.report().every(({ sent }) => sent > 30));
+        await waitFor(() => traffic.report().every(({ sent }) => sent > 30));
         for (const host of HOSTS)
           if (!session.cluster.agent(host).isRunning)
             throw new Error(`${session.cluster.logs()}\nThe agent on ${host} ended with Typha`);

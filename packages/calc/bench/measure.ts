@@ -1,6 +1,7 @@
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import type { Update } from "@bulrush/model";
+import { cpuMs } from "@bulrush/testkit/bench";
 import { CalcGraph } from "../src/graph/calc-graph.ts";
 import { countMessage, noOutputs, type Outputs } from "./outputs.ts";
 
@@ -29,11 +30,6 @@ export function collectGarbage(): void {
   }
   collect();
   collect();
-}
-
-export function cpuMs(since?: NodeJS.CpuUsage): number {
-  const usage = process.cpuUsage(since);
-  return (usage.user + usage.system) / 1000;
 }
 
 /** A graph whose messages are counted in `outputs`. */

@@ -1,17 +1,13 @@
 import { parseSelector } from "@bulrush/selector";
+import { cpuMs, median } from "@bulrush/testkit/bench";
 import { LabelKeys } from "../src/labels/label-set.ts";
 import { compileSelector, matches } from "../src/labels/match-node.ts";
 import { checkOutput } from "./figure.ts";
-import { cpuMs } from "./measure.ts";
 
 const S1 = "has(a) && b == 'c' && d in {'x','y'}";
 const SAMPLES = 7;
 const PARSES = 200_000;
 const EVALUATIONS = 5_000_000;
-
-function median(values: readonly number[]): number {
-  return values.toSorted((a, b) => a - b)[values.length >> 1] ?? Number.NaN;
-}
 
 /** Microseconds for reading a selector of three terms. */
 export function measureParse(): number {

@@ -1,7 +1,8 @@
 import type { Update } from "@bulrush/model";
+import { cpuMs } from "@bulrush/testkit/bench";
 import type { CalcGraph } from "../src/graph/calc-graph.ts";
 import { checkOutput } from "./figure.ts";
-import { collectGarbage, cpuMs } from "./measure.ts";
+import { collectGarbage } from "./measure.ts";
 import { noOutputs, type Outputs } from "./outputs.ts";
 
 /** A kind of change, made to many targets one after the other and taken back again. */

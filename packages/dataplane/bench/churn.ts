@@ -1,10 +1,11 @@
 import { seededRandom, systemClock } from "@bulrush/base";
 import { Transaction } from "@bulrush/nftables";
 import type { ToDataplane } from "@bulrush/proto";
+import { digits } from "@bulrush/testkit/bench";
 import { openHostKernel } from "../src/kernel/host-kernel.ts";
 import { createDataplane } from "../src/loop/dataplane.ts";
 import { testConfig } from "../src/testing/config.ts";
-import { type BenchOptions, digits, percentile } from "./row.ts";
+import { type BenchOptions, percentile } from "./row.ts";
 import { endpoint, member, policy, world } from "./world.ts";
 
 const SIZES = { sets: 1000, members: 100, policies: 1000 } as const;

@@ -1,10 +1,11 @@
 import { seededRandom, systemClock } from "@bulrush/base";
 import { Transaction } from "@bulrush/nftables";
 import type { ToDataplane } from "@bulrush/proto";
+import { digits, median } from "@bulrush/testkit/bench";
 import { openHostKernel } from "../src/kernel/host-kernel.ts";
 import { createDataplane } from "../src/loop/dataplane.ts";
 import { testConfig } from "../src/testing/config.ts";
-import { type BenchOptions, digits, median, type Spent, spent } from "./row.ts";
+import { type BenchOptions, type Spent, spent } from "./row.ts";
 import { endpoint, policies, sets } from "./world.ts";
 
 const SIZES = { sets: 2000, members: 50, policies: 1000 } as const;

@@ -1,7 +1,8 @@
 import { parseArgs } from "node:util";
+import type { BenchRow } from "@bulrush/testkit/bench";
 import { churn } from "./churn.ts";
 import { largeHost } from "./large-host.ts";
-import type { BenchOptions, Row } from "./row.ts";
+import type { BenchOptions } from "./row.ts";
 import { routes } from "./routes.ts";
 import { changes, firstProgram, oneChange, rendering } from "./ruleset.ts";
 
@@ -22,6 +23,6 @@ if (benches === undefined) {
   console.error(`One of: ${Object.keys(BENCHES).join(" ")}`);
   process.exitCode = 2;
 } else {
-  const print = (row: Row): void => console.log(JSON.stringify(row));
+  const print = (row: BenchRow): void => console.log(JSON.stringify(row));
   for (const bench of benches) await bench({ quick: values.quick, scale: Number(values.scale), print });
 }

@@ -2,11 +2,12 @@ import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { openRouteConnection, type RouteConnection } from "@bulrush/netlink";
 import { tempDirectory } from "@bulrush/testkit";
+import { digits, median } from "@bulrush/testkit/bench";
 import type { RouteTarget } from "../src/features/routes/route-class.ts";
 import { RouteTable } from "../src/features/routes/route-table.ts";
 import { Interfaces } from "../src/kernel/interfaces.ts";
 import { runApply } from "../src/testing/apply.ts";
-import { type BenchOptions, digits, median, spent } from "./row.ts";
+import { type BenchOptions, spent } from "./row.ts";
 import { runTool } from "./tool.ts";
 
 const LIMIT = 0.7;

@@ -13,6 +13,7 @@ import {
 } from "@bulrush/nftables";
 import type { ToDataplane } from "@bulrush/proto";
 import { tempDirectory } from "@bulrush/testkit";
+import { type BenchRow, digits, median } from "@bulrush/testkit/bench";
 import { zeroCounters } from "../src/api/status.ts";
 import { WorkloadEndpoints } from "../src/core/workload-endpoints.ts";
 import { RulesetManagers } from "../src/features/policy/managers/ruleset-managers.ts";
@@ -22,7 +23,7 @@ import { Interfaces } from "../src/kernel/interfaces.ts";
 import { RulesetProgrammer } from "../src/kernel/nftables/ruleset-programmer.ts";
 import { createDataplane } from "../src/loop/dataplane.ts";
 import { testConfig } from "../src/testing/config.ts";
-import { type BenchOptions, digits, median, percentile, type Row, type Spent, spent } from "./row.ts";
+import { type BenchOptions, percentile, type Spent, spent } from "./row.ts";
 import { runTool } from "./tool.ts";
 import { endpoint, member, policy, RULES_PER_POLICY, type Sizes, world } from "./world.ts";
 
@@ -176,7 +177,7 @@ export async function firstProgram({ print, quick }: BenchOptions): Promise<void
     kernels.push(await kernelPart(tables));
   }
   const floor = median(floors);
-  const row = (metric: string, list: readonly number[]): Row => ({
+  const row = (metric: string, list: readonly number[]): BenchRow => ({
     bench: BENCH,
     case: { rules: sizes.policies * RULES_PER_POLICY, members: sizes.sets * sizes.members },
     metric,

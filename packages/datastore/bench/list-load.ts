@@ -1,7 +1,7 @@
 import { systemClock } from "@bulrush/base";
 import type { Value } from "@bulrush/model";
+import { cpuMs } from "@bulrush/testkit/bench";
 import { createSyncer, openDatastore } from "../src/index.ts";
-import { cpuMs } from "./cpu.ts";
 
 /*
  * node list-load.ts PORT paged|streamed: the felix syncer on the Kubernetes driver, from start to in-sync. Keeps every

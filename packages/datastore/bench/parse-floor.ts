@@ -1,6 +1,6 @@
 import { get } from "node:https";
+import { cpuMs } from "@bulrush/testkit/bench";
 import { collectionsOf } from "./cluster.ts";
-import { cpuMs } from "./cpu.ts";
 
 /*
  * node parse-floor.ts PORT PODS POLICIES: fetches every page of the cluster and parses it, keeping nothing. Prints

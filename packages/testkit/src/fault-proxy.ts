@@ -2,11 +2,12 @@ import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 
 interface FaultProxyOptions {
-  /** Default for both: 127.0.0.1. */
+  /** Default: 127.0.0.1. */
   readonly listenHost?: string;
-  readonly targetHost?: string;
   /** Default: any free port. */
   readonly listenPort?: number;
+  /** Connects to the target port. Default: on 127.0.0.1. */
+  readonly dial?: (port: number) => Socket;
 }
 
 /** A TCP proxy that injects network faults between clients and one server. */
@@ -23,16 +24,21 @@ export class FaultProxy {
   readonly #silenced = new WeakSet<Socket>();
 
   static async start(targetPort?: number, options: FaultProxyOptions = {}): Promise<FaultProxy> {
-    const { listenHost = "127.0.0.1", listenPort = 0, targetHost = "127.0.0.1" } = options;
+    const { listenHost = "127.0.0.1", listenPort = 0, dial = (port) => connect(port, "127.0.0.1") } = options;
     const proxy = new FaultProxy();
     proxy.targetPort = targetPort;
-    proxy.#listener.on("connection", (client) => proxy.#accept(client, targetHost));
+    proxy.#listener.on("connection", (client) => proxy.#accept(client, dial));
     await once(proxy.#listener.listen(listenPort, listenHost), "listening");
     return proxy;
   }
 
   get port(): number {
     return (this.#listener.address() as AddressInfo).port;
+  }
+
+  get url(): string {
+    const { address, port } = this.#listener.address() as AddressInfo;
+    return `http://${address}:${port}`;
   }
 
   /** Number of connections that the server has not closed. */
@@ -97,12 +103,12 @@ export class FaultProxy {
     return [...this.#clients, ...this.#upstreams];
   }
 
-  #accept(client: Socket, host: string): void {
+  #accept(client: Socket, dial: (port: number) => Socket): void {
     if (this.targetPort === undefined || this.#mode === "refuse") {
       client.on("error", () => {}).resetAndDestroy();
       return;
     }
-    const upstream = connect({ host, port: this.targetPort, noDelay: true });
+    const upstream = dial(this.targetPort).setNoDelay();
     upstream.on("data", (chunk) => (this.servedBytes += chunk.length));
     this.#forward(client, upstream, this.#clients);
     this.#forward(upstream, client, this.#upstreams);

@@ -4,7 +4,7 @@
  */
 import { connect, createServer, type AddressInfo } from "node:net";
 import { once } from "node:events";
-import { median } from "./row.ts";
+import { median } from "@bulrush/testkit/bench";
 
 async function manySmallWrites(): Promise<void> {
   const server = createServer((socket) => socket.resume());

@@ -1,8 +1,9 @@
+import type { BenchRow } from "@bulrush/testkit/bench";
 import type { TyphaBenchOptions } from "./fan-out.ts";
 import { medians, scaled } from "./processes.ts";
 import { reference } from "./reference.ts";
 import { measureResident } from "./resident.ts";
-import { type BenchRow, round } from "./row.ts";
+import { round } from "./row.ts";
 
 const CLIENTS = 1000;
 const KEYS = 100;

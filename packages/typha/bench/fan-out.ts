@@ -1,6 +1,7 @@
+import { type BenchRow, median } from "@bulrush/testkit/bench";
 import { runPair, scaled } from "./processes.ts";
 import { reference } from "./reference.ts";
-import { type BenchRow, median, round } from "./row.ts";
+import { round } from "./row.ts";
 
 export interface TyphaBenchOptions {
   /** Fewer messages and repetitions: the figure is rough. */

@@ -4,8 +4,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { availableParallelism, tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
+import { median } from "@bulrush/testkit/bench";
 import { reference } from "./reference.ts";
-import { median } from "./row.ts";
 
 /** Certificates of the tests; what is built has none. */
 const CERTIFICATES = join(import.meta.dirname, "../src/testing/certificates");

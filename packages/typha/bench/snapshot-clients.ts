@@ -5,9 +5,9 @@
  * of JSON: the median of the repetitions.
  */
 import { setTimeout as sleep } from "node:timers/promises";
+import { median } from "@bulrush/testkit/bench";
 import { dialControl, settle, sharedClockMs } from "./control.ts";
 import { dialLight, type LightClient } from "./light-client.ts";
-import { median } from "./row.ts";
 import type { SnapshotFigures } from "./snapshot.ts";
 
 /** The reference's cached snapshot is out of date a second after its making, once something has changed. */

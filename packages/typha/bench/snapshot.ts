@@ -1,7 +1,8 @@
+import type { BenchRow } from "@bulrush/testkit/bench";
 import type { TyphaBenchOptions } from "./fan-out.ts";
 import { medians, runPair, scaled } from "./processes.ts";
 import { reference } from "./reference.ts";
-import { type BenchRow, round } from "./row.ts";
+import { round } from "./row.ts";
 
 /** What the clients report: per client but for `wallMs` (first dial to last in-sync) and the turns. */
 export interface SnapshotFigures {

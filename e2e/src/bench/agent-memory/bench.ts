@@ -1,6 +1,5 @@
-import { execFile } from "node:child_process";
 import { join } from "node:path";
-import { promisify } from "node:util";
+import { execa } from "execa";
 import { LOCAL_PODS } from "./customer-store.ts";
 import { enterNamespace } from "../in-namespace.ts";
 import type { Bench } from "../row.ts";
@@ -21,11 +20,11 @@ export const agentMemoryBench: Bench = {
   summary: "resident memory of one agent with 200 local endpoints: in a small cluster, and with 250,000 remote ones",
   async run({ quick, progress }, print) {
     progress("Building what ships");
-    await promisify(execFile)(join(REPOSITORY, "node_modules/.bin/tsc"), ["-b", join(REPOSITORY, "packages/agent")]);
+    await execa(join(REPOSITORY, "node_modules/.bin/tsc"), ["-b", join(REPOSITORY, "packages/agent")]);
     for (const { limit, remote } of quick ? CASES.slice(0, 1) : CASES) {
       progress(`${LOCAL_PODS} local and ${remote} remote endpoints`);
       const command = [...enterNamespace(), process.execPath, "--conditions=bulrush-source", MAIN, String(remote)];
-      const { stdout } = await promisify(execFile)("env", command);
+      const { stdout } = await execa("env", command);
       const { highest, resident } = JSON.parse(stdout) as { readonly highest: number; readonly resident: number };
       const row = { bench: "agent-memory", case: { local: LOCAL_PODS, remote }, unit: "MB" } as const;
       print({ ...row, metric: "resident memory", value: Math.round(resident / MEGABYTE), limit });

@@ -1,12 +1,12 @@
-import { spawn } from "node:child_process";
-import { closeSync, mkdtempSync, openSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { systemClock } from "@bulrush/base";
 import { openRouteConnection } from "@bulrush/netlink";
 import { createMetrics, HealthAggregator, silentLogger } from "@bulrush/service";
-import { testRandom } from "@bulrush/testkit";
+import { tempDirectory, testRandom, waitFor } from "@bulrush/testkit";
 import { createTypha, loadTyphaConfig, RANDOM_PORT } from "@bulrush/typha";
+import { fetchReadiness } from "../../harness/endpoints.ts";
+import { Program } from "../../harness/program.ts";
 import { customerStore, interfaceOf, LOCAL_HOST, LOCAL_PODS } from "./customer-store.ts";
 import { REPOSITORY } from "../../harness/paths.ts";
 
@@ -25,7 +25,7 @@ const CALM_SHARE = 0.02;
 
 const remotePods = Number(process.argv[2]);
 const clock = systemClock({ keepAlive: true });
-const folder = mkdtempSync(join(tmpdir(), "bulrush-agent-memory-"));
+const folder = tempDirectory();
 
 const kernel = openRouteConnection();
 kernel.write({ kind: "change-link", link: "lo", change: { up: true } });
@@ -50,12 +50,10 @@ const typha = createTypha(
 );
 typha.start();
 const { port } = await typha.listening;
-const log = openSync(join(folder, "agent.log"), "a");
-let isRunning = true;
-const agent = spawn(process.execPath, [AGENT], {
-  stdio: ["ignore", log, log],
+const agent = new Program(process.execPath, {
+  args: [AGENT],
+  logFile: join(folder, "agent.log"),
   env: {
-    PATH: process.env["PATH"],
     NODE_OPTIONS,
     FELIX_FELIXHOSTNAME: LOCAL_HOST,
     FELIX_TYPHAADDR: `127.0.0.1:${port}`,
@@ -68,44 +66,19 @@ const agent = spawn(process.execPath, [AGENT], {
     FELIX_ADMINSOCKETPATH: "none",
   },
 });
-agent.on("exit", () => (isRunning = false));
-closeSync(log);
-try {
-  await until(READY_WITHIN_MS, isReady);
-  const looks: number[] = [];
-  await until(READY_WITHIN_MS, () => {
-    looks.push(statusBytes("VmRSS"));
-    const last = looks.slice(-CALM_LOOKS);
-    const [low, high] = [Math.min(...last), Math.max(...last)];
-    return Promise.resolve(looks.length >= CALM_LOOKS && high - low <= high * CALM_SHARE);
-  });
-  console.log(JSON.stringify({ resident: looks.at(-1), highest: statusBytes("VmHWM") }));
-} catch (error) {
-  console.error(readFileSync(join(folder, "agent.log"), "utf8").slice(-2000));
-  throw error;
-} finally {
-  agent.kill("SIGKILL");
-  await typha.stop();
-  rmSync(folder, { recursive: true, force: true });
-}
+const options = { ...agent.whileRunning, timeoutMs: READY_WITHIN_MS, intervalMs: LOOK_MS };
+await waitFor("the agent is ready", async () => (await fetchReadiness(9099)).ready, options);
+const samples: number[] = [];
+const isSteady = (): boolean => {
+  samples.push(statusBytes("VmRSS"));
+  const last = samples.slice(-CALM_LOOKS);
+  const [low, high] = [Math.min(...last), Math.max(...last)];
+  return samples.length >= CALM_LOOKS && high - low <= high * CALM_SHARE;
+};
+await waitFor("the agent's memory is steady", isSteady, options);
+console.log(JSON.stringify({ resident: samples.at(-1), highest: statusBytes("VmHWM") }));
+await agent.stop("SIGKILL");
 process.exit(0);
-
-async function until(withinMs: number, isSo: () => Promise<boolean>): Promise<void> {
-  for (let leftMs = withinMs; leftMs > 0; leftMs -= LOOK_MS) {
-    if (!isRunning) throw new Error("The agent has ended");
-    if (await isSo()) return;
-    await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
-  }
-  throw new Error(`Not so within ${withinMs} ms`);
-}
-
-async function isReady(): Promise<boolean> {
-  try {
-    return (await fetch("http://127.0.0.1:9099/readiness")).ok;
-  } catch {
-    return false;
-  }
-}
 
 function statusBytes(field: "VmRSS" | "VmHWM"): number {
   const text = readFileSync(`/proc/${agent.pid}/status`, "utf8");

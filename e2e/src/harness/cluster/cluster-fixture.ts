@@ -1,3 +1,4 @@
+import assert from "node:assert/strict";
 import { join } from "node:path";
 import { must } from "@bulrush/base";
 import { convertResources } from "@bulrush/convert";
@@ -5,18 +6,19 @@ import { formatAddress, parseAddress } from "@bulrush/ip";
 import type { Resource, Update } from "@bulrush/model";
 import { openRouteConnection } from "@bulrush/netlink";
 import type { ServerAddress, TLSMaterial } from "@bulrush/sync-client";
+import { type FaultProxy, waitFor } from "@bulrush/testkit";
 import type { KubeAdmin } from "../kube/kube-admin.ts";
 import { writeKubeconfig } from "../kube/kube-files.ts";
 import { ShippedRole } from "../kube/shipped-role.ts";
-import { CLIENT_NAME, SERVER_NAME, SYNC_PORT } from "../lab/cluster.ts";
+import { SYNC_PORT } from "../lab/cluster.ts";
 import { KubernetesStore, putObject } from "../lab/kubernetes-store.ts";
 import { LabNetwork } from "../lab/network.ts";
 import { type LabPlan, planLab } from "../lab/plan.ts";
 import { Prober } from "../lab/prober.ts";
-import { Program } from "../program.ts";
+import { type Env, Program } from "../program.ts";
+import { agentTlsEnv, typhaTlsEnv } from "../tls.ts";
 import { type ClusterTls, issueClusterTls } from "./cluster-tls.ts";
 import { type ClusterNode, type NodeProcess, stopGracefully, whyNotReady } from "./node-process.ts";
-import type { PortForward } from "./port-forward.ts";
 import { TyphaView } from "./typha-view.ts";
 
 /** The API server's address, assigned to the fabric's loopback device. */
@@ -28,8 +30,6 @@ const KUBECONFIG = join(DIRECTORY, "kubeconfig");
 const SERVICE = { name: "calico-typha", namespace: "kube-system" } as const;
 const SERVICE_PORTS = [{ name: "calico-typha", port: SYNC_PORT, protocol: "TCP" }] as const;
 const HEALTH_PORTS = { "bulrush-typha": 9098, "bulrush-agent": 9099 } as const;
-
-type Env = Readonly<Record<string, string>>;
 
 /**
  * Typhas and agents as plain processes on the lab's hosts, against a real API server. The chart, images and probes are
@@ -74,7 +74,7 @@ export class ClusterWorld {
     routes.write({ kind: "replace-address", address: { device, address: `${API_ADDRESS}/32` } });
     routes.close();
     const store = await KubernetesStore.start({ extraArgs: ["--bind-address=0.0.0.0"] });
-    const world = new ClusterWorld(network, store, await issueClusterTls(join(DIRECTORY, "tls")), nodes);
+    const world = new ClusterWorld(network, store, issueClusterTls(join(DIRECTORY, "tls")), nodes);
     const { admin, files, port } = store.server;
     const { token } = await ShippedRole.install(admin);
     writeKubeconfig(KUBECONFIG, `https://${API_ADDRESS}:${port}`, files.caPem, token);
@@ -164,7 +164,7 @@ export class ClusterWorld {
   }
 
   /** As `kubectl port-forward` for a Typha's admin API. The caller closes it. */
-  forward(typha: NodeProcess): Promise<PortForward> {
+  forward(typha: NodeProcess): Promise<FaultProxy> {
     return must(this.#typhas.get(typha), "a Typha").forward();
   }
 
@@ -217,17 +217,12 @@ export class ClusterWorld {
 
   /** Polls until `holds` returns undefined instead of a reason. Fails at once if a Typha or an agent has exited. */
   async until(what: string, holds: () => string | undefined | Promise<string | undefined>): Promise<void> {
-    for (const endMs = performance.now() + WAIT_MS; ; ) {
-      const exited = [...this.typhas, ...this.agents].find(({ program }) => !program.isRunning);
-      if (exited !== undefined) throw new Error(`${exited.name} exited unexpectedly\n${exited.program.logTail()}`);
-      const why = await Promise.resolve()
-        .then(holds)
-        .catch((error: unknown) => (error as Error).message);
-      if (why === undefined) return;
-      if (performance.now() > endMs)
-        throw new Error(`${this.logs()}\nNot so after ${WAIT_MS / 1000} s: ${what}: ${why}`);
-      await new Promise((resolve) => setTimeout(resolve, 50));
-    }
+    const assertAllRunning = (): void => {
+      for (const { program } of [...this.typhas, ...this.agents]) program.assertRunning();
+    };
+    assertAllRunning();
+    const options = { timeoutMs: WAIT_MS, intervalMs: 50, onRetry: assertAllRunning, diagnostics: () => this.logs() };
+    await waitFor(what, async () => assert.ifError(await holds()), options);
   }
 
   logs(): string {
@@ -246,14 +241,9 @@ export class ClusterWorld {
     for (let i = 0; i < count; i++) {
       const free = this.#nodes.find((node) => !this.typhas.some((typha) => typha.node === node));
       const typha = this.#spawn("bulrush-typha", must(free, "a node without Typha"), {
-        TYPHA_LOGFILEPATH: "none",
-        TYPHA_LOGSEVERITYSYS: "none",
         TYPHA_HEALTHENABLED: "true",
         TYPHA_CONNECTIONREBALANCINGMODE: "kubernetes",
-        TYPHA_CAFILE: this.tls.server.ca,
-        TYPHA_SERVERCERTFILE: this.tls.server.cert,
-        TYPHA_SERVERKEYFILE: this.tls.server.key,
-        TYPHA_CLIENTCN: CLIENT_NAME,
+        ...typhaTlsEnv(this.tls.server),
         ...env,
       });
       this.#typhas.set(typha, new TyphaView(typha, this.tls.client));
@@ -266,15 +256,10 @@ export class ClusterWorld {
     const directory = join(DIRECTORY, node.name);
     const agent = this.#spawn("bulrush-agent", node, {
       FELIX_FELIXHOSTNAME: node.name,
-      FELIX_LOGFILEPATH: "none",
-      FELIX_LOGSEVERITYSYS: "none",
       FELIX_HEALTHENABLED: "true",
       FELIX_TYPHAK8SNAMESPACE: SERVICE.namespace,
       FELIX_TYPHAK8SSERVICENAME: SERVICE.name,
-      FELIX_TYPHACAFILE: this.tls.client.ca,
-      FELIX_TYPHACERTFILE: this.tls.client.cert,
-      FELIX_TYPHAKEYFILE: this.tls.client.key,
-      FELIX_TYPHACN: SERVER_NAME,
+      ...agentTlsEnv(this.tls.client),
       FELIX_DEFAULTENDPOINTTOHOSTACTION: "ACCEPT",
       FELIX_STATEDIR: join(directory, "state"),
       FELIX_ADMINSOCKETPATH: join(directory, "agent.sock"),

@@ -9,8 +9,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { basename, dirname, join } from "node:path";
-import { CertificateAuthority, type TlsFiles, writeTlsFiles } from "../lab/certificates.ts";
-import { CLIENT_NAME, SERVER_NAME } from "../lab/cluster.ts";
+import { issueSyncTls, type TlsFiles } from "../tls.ts";
 
 /** The certificate files of Typha and the agents. Both use the same CA file. */
 export interface ClusterTls {
@@ -19,14 +18,16 @@ export interface ClusterTls {
 }
 
 /** Creates a new CA and both certificates in `directory`, which becomes a symbolic link. */
-export async function issueClusterTls(directory: string): Promise<ClusterTls> {
+export function issueClusterTls(directory: string): ClusterTls {
   mkdirSync(dirname(directory), { recursive: true });
-  symlinkSync(mkdtempSync(`${directory}-`), directory);
-  const ca = await CertificateAuthority.create(`Bulrush lab CA ${basename(directory)}`);
-  return {
-    server: writeTlsFiles(directory, "typha", ca, await ca.issue({ commonName: SERVER_NAME })),
-    client: writeTlsFiles(directory, "agent", ca, await ca.issue({ commonName: CLIENT_NAME })),
-  };
+  const { authority, server, client } = issueSyncTls(`Bulrush lab CA ${basename(directory)}`);
+  symlinkSync(authority.directory, directory);
+  const linked = ({ caFile, certFile, keyFile }: TlsFiles): TlsFiles => ({
+    caFile: join(directory, basename(caFile)),
+    certFile: join(directory, basename(certFile)),
+    keyFile: join(directory, basename(keyFile)),
+  });
+  return { server: linked(server), client: linked(client) };
 }
 
 /**
@@ -34,7 +35,7 @@ export async function issueClusterTls(directory: string): Promise<ClusterTls> {
  * `sources` maps each path in `tls` to the files whose concatenation replaces it.
  */
 export function replaceTlsFiles(tls: ClusterTls, sources: Readonly<Record<string, readonly string[]>>): void {
-  const link = dirname(tls.client.ca);
+  const link = dirname(tls.client.caFile);
   const next = mkdtempSync(`${link}-`);
   cpSync(realpathSync(link), next, { recursive: true });
   for (const [path, parts] of Object.entries(sources))

@@ -3,6 +3,7 @@ import { convertResources } from "@bulrush/convert";
 import type { Resource } from "@bulrush/model";
 import { asWritten, putObject } from "../lab/kubernetes-store.ts";
 import { planLab } from "../lab/plan.ts";
+import { runningPod } from "../resources.ts";
 import type { ClusterWorld } from "./cluster-fixture.ts";
 import { FirstArrival } from "./first-arrival.ts";
 
@@ -24,13 +25,8 @@ function percentiles(samples: readonly number[]): Percentiles {
 }
 
 function pod(name: string, node: string, ip: string): Resource {
-  return {
-    apiVersion: "v1",
-    kind: "Pod",
-    metadata: { name, namespace: NAMESPACE, labels: { app: name } },
-    spec: { nodeName: node, containers: [{ name: "main", ports: [{ containerPort: PORT, protocol: "UDP" }] }] },
-    status: { phase: "Running", podIPs: [{ ip }] },
-  };
+  const ports = [{ containerPort: PORT, protocol: "UDP" }];
+  return runningPod({ namespace: NAMESPACE, name, labels: { app: name }, node, ips: [ip], ports });
 }
 
 function policy(name: string, podSelector: object, ingress: readonly object[]): Resource {

@@ -1,7 +1,7 @@
+import type { FaultProxy } from "@bulrush/testkit";
 import { type CtlResult, runCtl } from "../run-ctl.ts";
-import type { TlsFiles } from "../lab/certificates.ts";
+import type { TlsFiles } from "../tls.ts";
 import type { ClusterWorld } from "./cluster-fixture.ts";
-import type { PortForward } from "./port-forward.ts";
 
 interface Clients {
   readonly clients: readonly { readonly hostname: string; readonly connectionId: string }[];
@@ -23,7 +23,7 @@ export class OperatorView {
 
   /** `bulrushctl` with a port forward to every Typha. */
   async ctl(args: readonly string[]): Promise<CtlResult> {
-    const forwards: PortForward[] = [];
+    const forwards: FaultProxy[] = [];
     try {
       for (const typha of this.#world.typhas) forwards.push(await this.#world.forward(typha));
       return await runCtl([...args, ...forwards.flatMap(({ url }) => ["--admin", url])], {});
@@ -62,7 +62,7 @@ export class OperatorView {
   }
 }
 
-function tlsCheck(host: string, port: number, { ca, cert, key }: TlsFiles): Promise<CtlResult> {
-  const files = ["--ca-file", ca, "--cert-file", cert, "--key-file", key, "--cn", "typha-server"];
+function tlsCheck(host: string, port: number, { caFile, certFile, keyFile }: TlsFiles): Promise<CtlResult> {
+  const files = ["--ca-file", caFile, "--cert-file", certFile, "--key-file", keyFile, "--cn", "typha-server"];
   return runCtl(["tls-check", "--addr", `${host}:${port}`, ...files], {});
 }

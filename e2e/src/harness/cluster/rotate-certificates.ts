@@ -2,7 +2,7 @@ import { X509Certificate } from "node:crypto";
 import { copyFileSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { connect } from "node:tls";
-import type { TlsFiles } from "../lab/certificates.ts";
+import type { TlsFiles } from "../tls.ts";
 import { issueClusterTls, replaceTlsFiles } from "./cluster-tls.ts";
 import type { ClusterWorld } from "./cluster-fixture.ts";
 import type { OperatorView } from "./operator-view.ts";
@@ -17,24 +17,30 @@ const TLS_MS = 30_000;
  */
 export async function rotateCertificates(world: ClusterWorld, view: OperatorView, directory: string): Promise<number> {
   const live = world.tls;
-  const next = await issueClusterTls(join(directory, "next"));
-  const oldClient = { ca: live.client.ca, cert: join(directory, "old.crt"), key: join(directory, "old.key") };
-  for (const file of ["cert", "key"] as const) copyFileSync(live.client[file], oldClient[file]);
+  const next = issueClusterTls(join(directory, "next"));
+  const oldClient = {
+    caFile: live.client.caFile,
+    certFile: join(directory, "old.crt"),
+    keyFile: join(directory, "old.key"),
+  };
+  for (const file of ["certFile", "keyFile"] as const) copyFileSync(live.client[file], oldClient[file]);
   const before = await view.connections();
 
-  replaceTlsFiles(live, { [live.client.ca]: [live.client.ca, next.client.ca] });
-  await world.until("every Typha trusts the new CA", () => view.tlsProblem({ ...next.client, ca: live.client.ca }));
+  replaceTlsFiles(live, { [live.client.caFile]: [live.client.caFile, next.client.caFile] });
+  await world.until("every Typha trusts the new CA", () =>
+    view.tlsProblem({ ...next.client, caFile: live.client.caFile }),
+  );
 
   for (const side of ["server", "client"] as const)
-    replaceTlsFiles(live, { [live[side].cert]: [next[side].cert], [live[side].key]: [next[side].key] });
-  const wanted = new X509Certificate(readFileSync(next.server.cert)).fingerprint256;
+    replaceTlsFiles(live, { [live[side].certFile]: [next[side].certFile], [live[side].keyFile]: [next[side].keyFile] });
+  const wanted = new X509Certificate(readFileSync(next.server.certFile)).fingerprint256;
   await world.until("every Typha presents its new certificate", async () => {
     for (const { host, port } of world.servers())
       if ((await shownBy(host, port, live.client)) !== wanted) return `${host} does not`;
     return undefined;
   });
 
-  replaceTlsFiles(live, { [live.client.ca]: [next.client.ca] });
+  replaceTlsFiles(live, { [live.client.caFile]: [next.client.caFile] });
   await world.until("every Typha rejects the old certificate", async () => {
     const host = await view.whoTakes(oldClient);
     return host === undefined ? view.tlsProblem(next.client) : `${host} accepts it`;
@@ -47,7 +53,7 @@ export async function rotateCertificates(world: ClusterWorld, view: OperatorView
 
 /** The fingerprint of the certificate that a server shows. */
 function shownBy(host: string, port: number, files: TlsFiles): Promise<string> {
-  const [ca, cert, key] = [files.ca, files.cert, files.key].map((file) => readFileSync(file, "utf8"));
+  const [ca, cert, key] = [files.caFile, files.certFile, files.keyFile].map((file) => readFileSync(file, "utf8"));
   return new Promise((resolve, reject) => {
     const options = { host, port, ca, cert, key, checkServerIdentity: () => undefined, timeout: TLS_MS };
     const socket = connect(options, () => {

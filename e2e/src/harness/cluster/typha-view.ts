@@ -1,12 +1,12 @@
 import { must } from "@bulrush/base";
 import type { Update } from "@bulrush/model";
 import { type TLSMaterial, tlsFromParameters } from "@bulrush/sync-client";
-import type { TlsFiles } from "../lab/certificates.ts";
-import { ADMIN_PORT, SERVER_NAME, SYNC_PORT } from "../lab/cluster.ts";
+import { FaultProxy } from "@bulrush/testkit";
+import { ADMIN_PORT, SYNC_PORT } from "../lab/cluster.ts";
 import { Follower } from "../lab/follower.ts";
+import { clientTlsParameters, type TlsFiles } from "../tls.ts";
 import type { NodeProcess } from "./node-process.ts";
-import { getInside } from "./namespace-http.ts";
-import { PortForward } from "./port-forward.ts";
+import { connectInside, getInside } from "./namespace-http.ts";
 
 interface ClientsAnswer {
   readonly clients: readonly { readonly hostname: string; readonly appliedSequence: number | null }[];
@@ -27,7 +27,7 @@ export class TyphaView {
 
   #follow(): Follower {
     const { address: host } = this.#typha.node;
-    return new Follower({ host, port: SYNC_PORT, tls: this.#tls, serverCN: SERVER_NAME });
+    return new Follower({ host, port: SYNC_PORT, tls: this.#tls });
   }
 
   /**
@@ -62,15 +62,13 @@ export class TyphaView {
   }
 
   /** What `kubectl port-forward` gives for its admin API. */
-  forward(): Promise<PortForward> {
-    return PortForward.open(this.#typha.node.network, ADMIN_PORT);
+  forward(): Promise<FaultProxy> {
+    return FaultProxy.start(ADMIN_PORT, { dial: (port) => connectInside(this.#typha.node.network, port) });
   }
 
   /** For one more client. */
   tls(): Promise<TLSMaterial> {
-    const { ca: caFile, cert: certFile, key: keyFile } = this.#tls;
-    const source = tlsFromParameters({ caFile, certFile, keyFile, serverCN: SERVER_NAME });
-    return must(source, "TLS")();
+    return must(tlsFromParameters(clientTlsParameters(this.#tls)), "TLS")();
   }
 
   close(): Promise<void> {

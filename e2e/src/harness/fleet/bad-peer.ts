@@ -1,12 +1,9 @@
 import { connect, type Socket } from "node:net";
 import { connect as tlsConnect } from "node:tls";
-import { encodeMessage, SYNC_PATH, SYNC_SUBPROTOCOL } from "@bulrush/proto";
+import { encodeMessage } from "@bulrush/proto";
 import type { TLSMaterial } from "@bulrush/sync-client";
-
-const HEAD =
-  `GET ${SYNC_PATH} HTTP/1.1\r\nHost: bad\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n` +
-  `Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\nSec-WebSocket-Version: 13\r\n` +
-  `Sec-WebSocket-Protocol: ${SYNC_SUBPROTOCOL}\r\n\r\n`;
+import { upgradeRequest } from "../../load/dialer.ts";
+import { maskedFrame, OPCODE_PING } from "../../load/frame-reader.ts";
 
 /** Ways in which a peer can be a burden. */
 export const BAD_WAYS = ["garbage", "half-open", "silent", "slow-reader", "flood"] as const;
@@ -32,14 +29,9 @@ export function badPeer(way: BadWay, port: number, tls: TLSMaterial, name: strin
     info: "bad",
     clientId: name,
   });
-  socket.write(HEAD);
-  socket.write(masked(2, hello));
+  socket.write(upgradeRequest({ host: "127.0.0.1", port }));
+  socket.write(maskedFrame(hello));
   if (way === "slow-reader") socket.pause();
-  else for (let i = 0; i < 2000; i++) socket.write(masked(9, Buffer.from("flood")));
+  else for (let i = 0; i < 2000; i++) socket.write(maskedFrame(Buffer.from("flood"), OPCODE_PING));
   return socket;
-}
-
-/** A client's frame with a mask of zeros (RFC 6455 section 5.2), for less than 126 bytes. */
-function masked(opcode: number, payload: Buffer): Buffer {
-  return Buffer.concat([Buffer.from([0x80 | opcode, 0x80 | payload.length, 0, 0, 0, 0]), payload]);
 }

@@ -8,7 +8,7 @@ import {
   openDatastoreWriter,
 } from "@bulrush/datastore";
 import { resourceIdOf } from "@bulrush/convert";
-import { TcpProxy } from "../../tests/etcd-driver/tcp-proxy.ts";
+import { FaultProxy } from "@bulrush/testkit";
 import { EtcdServer } from "../kube/etcd-server.ts";
 import type { FleetStore, StoreLink } from "./fleet-store.ts";
 import { networkSet } from "./network-set.ts";
@@ -21,8 +21,8 @@ const AT_ONCE = 32;
  * Network sets in a real etcd, which each server reads through a proxy of its own.
  *
  * ```
- *   here --writes--> etcd <--TcpProxy-- Typha 0
- *                      ^ <---TcpProxy-- Typha 1 ...     cut: packets are swallowed, and nobody is told
+ *   here --writes--> etcd <--FaultProxy-- Typha 0
+ *                      ^ <---FaultProxy-- Typha 1 ...     cut: packets are swallowed, and nobody is told
  * ```
  * Invariant: `#names` are those that are there, or are being written; one that is being deleted is not among them.
  */
@@ -62,18 +62,18 @@ export class EtcdSets implements FleetStore {
   }
 
   /** A proxy to etcd, which may be cut and mended. */
-  proxy(): Promise<TcpProxy> {
-    return TcpProxy.start(this.#server.port);
+  proxy(): Promise<FaultProxy> {
+    return FaultProxy.start(this.#server.port);
   }
 
   async link(): Promise<StoreLink> {
     const proxy = await this.proxy();
     return {
       open: () =>
-        openDatastore({ type: "etcdv3", endpoints: [proxy.endpoint] }, { clock: systemClock({ keepAlive: true }) }),
+        openDatastore({ type: "etcdv3", endpoints: [proxy.url] }, { clock: systemClock({ keepAlive: true }) }),
       cut: () => proxy.blackHole(),
-      mend: () => proxy.mend(),
-      close: () => proxy.stop(),
+      mend: () => proxy.restore(),
+      close: () => proxy.close(),
     };
   }
 

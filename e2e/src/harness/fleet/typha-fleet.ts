@@ -1,25 +1,22 @@
-import { rmSync } from "node:fs";
 import type { Socket } from "node:net";
 import { type Clock, must } from "@bulrush/base";
 import { createMetrics, HealthAggregator, type Metrics, silentLogger } from "@bulrush/service";
-import { type ServerAddress, type TLSMaterial, tlsFromParameters } from "@bulrush/sync-client";
-import { tempDirectory } from "@bulrush/testkit";
+import type { ServerAddress, TLSMaterial } from "@bulrush/sync-client";
+import { FaultProxy, waitFor } from "@bulrush/testkit";
 import { createTypha, loadTyphaConfig, RANDOM_PORT, type Typha } from "@bulrush/typha";
-import { CertificateAuthority, type TlsFiles, writeTlsFiles } from "../lab/certificates.ts";
+import { issueSyncTls, SERVER_NAME, typhaTlsEnv } from "../tls.ts";
 import { badPeer, type BadWay } from "./bad-peer.ts";
 import { FleetClient } from "./fleet-client.ts";
 import type { FleetStore, StoreLink } from "./fleet-store.ts";
-import { TcpGate } from "./tcp-gate.ts";
 
 /** Clients that begin together. */
 const GROUP = 20;
-const LOOK_MS = 20;
 
 /** One Typha of the fleet. */
 interface Member {
   readonly index: number;
   /** What clients dial, from life to life. */
-  readonly gate: TcpGate;
+  readonly gate: FaultProxy;
   life:
     | { readonly typha: Typha; readonly health: HealthAggregator; readonly metrics: Metrics; readonly link: StoreLink }
     | undefined;
@@ -38,51 +35,35 @@ export interface TyphaFleetOptions {
  * Some whole Typhas on one store, with mutual TLS on real sockets, and many clients of theirs; all in one process.
  *
  * ```
- *   FleetStore --StoreLink--> Typha 0, 1, 2 <--TcpGate-- mTLS -- FleetClient 0 .. n, bad peers
+ *   FleetStore --StoreLink--> Typha 0, 1, 2 <--FaultProxy-- mTLS -- FleetClient 0 .. n, bad peers
  * ```
  */
 export class TyphaFleet {
   readonly clients: FleetClient[] = [];
   readonly #options: TyphaFleetOptions;
-  readonly #directory: string;
-  readonly #serverFiles: TlsFiles;
+  readonly #tls = issueSyncTls();
   readonly #clientTls: TLSMaterial;
   readonly #members: Member[] = [];
   readonly #badPeers: Socket[] = [];
   #lives = 0;
 
-  private constructor(options: TyphaFleetOptions, directory: string, server: TlsFiles, tls: TLSMaterial) {
+  constructor(options: TyphaFleetOptions) {
     this.#options = options;
-    this.#directory = directory;
-    this.#serverFiles = server;
-    this.#clientTls = tls;
-  }
-
-  static async create(options: TyphaFleetOptions): Promise<TyphaFleet> {
-    const directory = tempDirectory();
-    const ca = await CertificateAuthority.create();
-    const server = writeTlsFiles(directory, "server", ca, await ca.issue({ commonName: "typha-server" }));
-    const client = writeTlsFiles(directory, "client", ca, await ca.issue({ commonName: "typha-client" }));
-    const files = { caFile: client.ca, certFile: client.cert, keyFile: client.key, serverCN: "typha-server" };
-    // Read once: hundreds of clients in one process would read the same files again and again.
-    const material = await must(tlsFromParameters(files), "TLS")();
-    return new TyphaFleet(options, directory, server, material);
+    const { ca, cert, key } = this.#tls.client;
+    this.#clientTls = { ca, cert, key, serverCN: SERVER_NAME };
   }
 
   /** Starts a Typha: a new one, or another life of an old one. Resolves once it listens. */
   async startTypha(index: number): Promise<void> {
     const { clock, random } = this.#options;
-    const member = this.#members[index] ?? { index, gate: await TcpGate.open(), life: undefined };
+    const member = this.#members[index] ?? { index, gate: await FaultProxy.start(), life: undefined };
     this.#members[index] = member;
     const health = new HealthAggregator(clock);
     const metrics = createMetrics();
     const link = await this.#options.store.link();
     const { values } = loadTyphaConfig({
       env: {
-        TYPHA_SERVERKEYFILE: this.#serverFiles.key,
-        TYPHA_SERVERCERTFILE: this.#serverFiles.cert,
-        TYPHA_CAFILE: this.#serverFiles.ca,
-        TYPHA_CLIENTCN: "typha-client",
+        ...typhaTlsEnv(this.#tls.server),
         TYPHA_SHUTDOWNTIMEOUTSECS: "10",
         TYPHA_SHUTDOWNCONNECTIONDROPINTERVALMAXSECS: "0.05",
         ...this.#options.settings,
@@ -101,7 +82,7 @@ export class TyphaFleet {
       serverName: `typha-${index}`,
     });
     typha.start();
-    member.gate.target = (await typha.listening).port;
+    member.gate.targetPort = (await typha.listening).port;
     member.life = { typha, health, metrics, link };
   }
 
@@ -110,12 +91,12 @@ export class TyphaFleet {
     const member = this.#member(index);
     const life = must(member.life, "a running Typha");
     if (how === "kill") {
-      member.gate.target = 0;
-      member.gate.kill();
+      member.gate.targetPort = undefined;
+      member.gate.resetConnections();
     }
     await life.typha.stop();
     life.link.close();
-    member.gate.target = 0;
+    member.gate.targetPort = undefined;
     member.life = undefined;
   }
 
@@ -126,7 +107,7 @@ export class TyphaFleet {
 
   /** What is open between a Typha and its clients goes dead. */
   blackHole(index: number): void {
-    this.#member(index).gate.blackHole();
+    this.#member(index).gate.stallConnections();
   }
 
   /** A connection that misbehaves; it ends with the fleet at the latest. */
@@ -155,10 +136,7 @@ export class TyphaFleet {
     const last = this.clients.length + count;
     while (this.clients.length < last) {
       const group = Array.from({ length: Math.min(GROUP, last - this.clients.length) }, () => this.#addClient());
-      for (const endMs = performance.now() + waitMs; !group.every(({ isInSync }) => isInSync); ) {
-        if (performance.now() > endMs) throw new Error("New clients are not in sync");
-        await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
-      }
+      await waitFor("new clients are in sync", () => group.every(({ isInSync }) => isInSync), { timeoutMs: waitMs });
     }
   }
 
@@ -167,7 +145,6 @@ export class TyphaFleet {
     for (const socket of this.#badPeers) socket.destroy();
     for (const { index, life } of this.#members) if (life !== undefined) await this.stopTypha(index);
     for (const { gate } of this.#members) gate.close();
-    rmSync(this.#directory, { recursive: true });
   }
 
   #addClient(): FleetClient {

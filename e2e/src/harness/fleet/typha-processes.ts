@@ -2,57 +2,38 @@ import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { must } from "@bulrush/base";
 import type { ServerAddress, TLSParameters } from "@bulrush/sync-client";
-import { CertificateAuthority, type TlsFiles, writeTlsFiles } from "../lab/certificates.ts";
+import { waitFor } from "@bulrush/testkit";
+import { fetchMetric, fetchReadiness } from "../endpoints.ts";
 import { FABRIC_ADDRESS } from "../lab/network.ts";
-import { Program } from "../program.ts";
+import { type Env, Program } from "../program.ts";
+import { clientTlsParameters, issueSyncTls, typhaTlsEnv } from "../tls.ts";
 
 const FIRST_SYNC_PORT = 5473;
 const FIRST_ADMIN_PORT = 9097;
 const FIRST_METRICS_PORT = 9193;
 const FIRST_HEALTH_PORT = 9298;
-const LOOK_MS = 100;
 
 /** Some `bulrush-typha` processes on one datastore, with mutual TLS. Inside a lab: their ports are fixed. */
 export class TyphaProcesses {
   /** What clients need. */
   readonly tls: TLSParameters;
   readonly #workDir: string;
-  readonly #datastore: (index: number) => Readonly<Record<string, string>>;
-  readonly #server: TlsFiles;
-  readonly #settings: Readonly<Record<string, string>>;
+  readonly #datastore: (index: number) => Env;
+  readonly #settings: Env;
   readonly #programs: (Program | undefined)[] = [];
 
-  private constructor(
-    workDir: string,
-    datastore: (index: number) => Readonly<Record<string, string>>,
-    settings: Readonly<Record<string, string>>,
-    server: TlsFiles,
-    client: TlsFiles,
-  ) {
-    this.#settings = settings;
-    this.#workDir = workDir;
-    this.#datastore = datastore;
-    this.#server = server;
-    this.tls = { caFile: client.ca, certFile: client.cert, keyFile: client.key, serverCN: "typha-server" };
-  }
-
   /**
-   * `datastore`: a directory of manifests, or the settings of each Typha's datastore. `settings` of every Typha beside
-   * those and those of ports and TLS, by environment variable.
+   * @param datastore A directory of manifests, or a function that returns the datastore settings of each Typha.
+   * @param settings Additional settings for every Typha.
    */
-  static async create(
-    workDir: string,
-    datastore: string | ((index: number) => Readonly<Record<string, string>>),
-    settings: Readonly<Record<string, string>> = {},
-  ): Promise<TyphaProcesses> {
-    mkdirSync(workDir, { recursive: true });
+  constructor(workDir: string, datastore: string | ((index: number) => Env), settings: Env = {}) {
     if (typeof datastore === "string") mkdirSync(datastore, { recursive: true });
-    const settingsOf =
+    const { server, client } = issueSyncTls();
+    this.tls = clientTlsParameters(client);
+    this.#workDir = workDir;
+    this.#datastore =
       typeof datastore === "string" ? () => ({ DATASTORE_TYPE: "file", BULRUSH_DATASTORE_DIR: datastore }) : datastore;
-    const ca = await CertificateAuthority.create();
-    const server = writeTlsFiles(workDir, "server", ca, await ca.issue({ commonName: "typha-server" }));
-    const client = writeTlsFiles(workDir, "client", ca, await ca.issue({ commonName: "typha-client" }));
-    return new TyphaProcesses(workDir, settingsOf, settings, server, client);
+    this.#settings = { ...typhaTlsEnv(server), ...settings };
   }
 
   address(index: number): ServerAddress {
@@ -65,7 +46,6 @@ export class TyphaProcesses {
       name: "bulrush-typha",
       env: {
         ...this.#datastore(index),
-        TYPHA_LOGFILEPATH: "none",
         TYPHA_LOGSEVERITYSCREEN: "warning",
         TYPHA_SERVERPORT: String(FIRST_SYNC_PORT + index),
         TYPHA_ADMINPORT: String(FIRST_ADMIN_PORT + index),
@@ -75,10 +55,6 @@ export class TyphaProcesses {
         TYPHA_PROMETHEUSMETRICSENABLED: "true",
         TYPHA_PROMETHEUSMETRICSHOST: "127.0.0.1",
         TYPHA_PROMETHEUSMETRICSPORT: String(FIRST_METRICS_PORT + index),
-        TYPHA_SERVERKEYFILE: this.#server.key,
-        TYPHA_SERVERCERTFILE: this.#server.cert,
-        TYPHA_CAFILE: this.#server.ca,
-        TYPHA_CLIENTCN: "typha-client",
         TYPHA_SHUTDOWNTIMEOUTSECS: "10",
         TYPHA_SHUTDOWNCONNECTIONDROPINTERVALMAXSECS: "0.05",
         ...this.#settings,
@@ -87,33 +63,16 @@ export class TyphaProcesses {
     });
   }
 
-  /** Resolves when it is in sync and listens. @throws Error if it ends instead. */
-  async ready(index: number): Promise<void> {
-    while (!(await this.#readiness(index))?.ok) await this.#look();
-  }
-
-  /** Resolves when it says that it is not ready, with what it says. @throws Error if it ends instead. */
-  async unready(index: number): Promise<string> {
-    for (;;) {
-      const answer = await this.#readiness(index);
-      if (answer?.ok === false) return answer.text;
-      await this.#look();
-    }
-  }
-
-  /** undefined: there is no answer. */
-  async #readiness(index: number): Promise<{ readonly ok: boolean; readonly text: string } | undefined> {
-    try {
-      const answer = await fetch(`http://127.0.0.1:${FIRST_HEALTH_PORT + index}/readiness`);
-      return { ok: answer.ok, text: await answer.text() };
-    } catch {
-      return undefined;
-    }
-  }
-
-  async #look(): Promise<void> {
-    this.check();
-    await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
+  /** Waits until the readiness probe reports `expected`, and returns the response body. Throws if a Typha exits. */
+  readiness(index: number, expected: boolean): Promise<string> {
+    const probe = async (): Promise<string | false> => {
+      const { ready, text } = await fetchReadiness(FIRST_HEALTH_PORT + index);
+      return ready === expected && text;
+    };
+    return waitFor(`Typha ${index} has readiness ${expected}`, probe, {
+      timeoutMs: 600_000,
+      onRetry: () => this.check(),
+    });
   }
 
   /** Its exit code, or undefined where a signal ended it. */
@@ -146,8 +105,7 @@ export class TyphaProcesses {
 
   /** @throws Error if one has ended by itself, with the end of its log. */
   check(): void {
-    for (const [index, program] of this.#programs.entries())
-      if (program?.isRunning === false) throw new Error(`Typha ${index} ended by itself:\n${program.logTail()}`);
+    for (const program of this.#programs) program?.assertRunning();
   }
 
   async stopAll(): Promise<void> {
@@ -156,13 +114,7 @@ export class TyphaProcesses {
 
   /** Of each process the value of one line of its page of metrics; 0 without one. */
   #metrics(name: string): Promise<readonly number[]> {
-    return Promise.all(
-      this.#programs.map(async (_, index) => {
-        const page = await (await fetch(`http://127.0.0.1:${FIRST_METRICS_PORT + index}/metrics`)).text();
-        const line = page.split("\n").find((each) => each.startsWith(`${name} `));
-        return line === undefined ? 0 : Number(line.slice(name.length + 1));
-      }),
-    );
+    return Promise.all(this.#programs.map(async (_, i) => (await fetchMetric(FIRST_METRICS_PORT + i, name)) ?? 0));
   }
 
   #program(index: number): Program {

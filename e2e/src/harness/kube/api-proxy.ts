@@ -1,5 +1,4 @@
 import { once } from "node:events";
-import { readFileSync } from "node:fs";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { Agent, createServer, request, type Server } from "node:https";
 import type { AddressInfo } from "node:net";
@@ -67,7 +66,7 @@ export class ApiProxy {
 
   static async start(options: ApiProxyOptions): Promise<ApiProxy> {
     const { cert, key } = options.files.server;
-    const server = createServer({ cert: readFileSync(cert), key: readFileSync(key) });
+    const server = createServer({ cert, key });
     server.listen(0, "127.0.0.1");
     await once(server, "listening");
     return new ApiProxy(options, server);

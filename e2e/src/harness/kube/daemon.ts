@@ -1,109 +1,64 @@
-import { type ChildProcess, spawn } from "node:child_process";
-import { once } from "node:events";
-import { closeSync, openSync, readFileSync } from "node:fs";
-import { basename } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
+import { waitFor } from "@bulrush/testkit";
+import { type Env, Program } from "../program.ts";
 
-const START_LIMIT_MS = 240_000;
-const POLL_MS = 50;
-
-export interface DaemonOptions {
+interface DaemonOptions {
   readonly program: string;
   readonly args: readonly string[];
-  readonly env?: Readonly<Record<string, string>>;
-  /** Its standard output and error, of all its lives. */
+  readonly env?: Env;
   readonly logFile: string;
-  /** Whether it serves by now. A throw means not yet. */
+  /** An error counts as not ready. */
   readonly isReady: () => Promise<boolean>;
 }
 
-/**
- * A server of somebody else's that a test starts, kills and starts again. It ends with the process that made it, however
- * that one ends, and does not keep it running.
- */
+/** A third-party server that a test can pause, kill and restart. It does not keep this process alive. */
 export class Daemon {
-  readonly #options: DaemonOptions;
-  #args: readonly string[];
-  #child: ChildProcess | undefined;
+  #options: DaemonOptions;
+  #process: Program | undefined;
 
   private constructor(options: DaemonOptions) {
     this.#options = options;
-    this.#args = options.args;
   }
 
-  /** Starts it and waits until it is ready. */
+  /** Starts the server and waits until it is ready. */
   static async start(options: DaemonOptions): Promise<Daemon> {
     const daemon = new Daemon(options);
-    await daemon.#launch();
+    await daemon.restart();
     return daemon;
   }
 
-  /** 0 when it does not run. */
+  /** 0 if the server is not running. */
   get pid(): number {
-    return this.isRunning ? (this.#child?.pid ?? 0) : 0;
+    return this.#process?.isRunning === true ? this.#process.pid : 0;
   }
 
   get isRunning(): boolean {
-    const child = this.#child;
-    return child?.pid !== undefined && child.exitCode === null && child.signalCode === null;
+    return this.pid !== 0;
   }
 
-  /** Ends it at once, without a chance to close anything, and waits until it is gone. */
   async kill(): Promise<void> {
-    const child = this.#child;
-    if (child === undefined || !this.isRunning) return;
-    child.ref();
-    const exited = once(child, "exit");
-    child.kill("SIGKILL");
-    await exited;
+    await this.#process?.stop("SIGKILL");
   }
 
-  /** Kills it if it runs, starts it again, with other arguments if there are any, and waits until it is ready. */
-  async restart(args: readonly string[] = this.#args): Promise<void> {
+  /** Kills the server if it is running, starts it and waits until it is ready. New `args` apply to later restarts too. */
+  async restart(args: readonly string[] = this.#options.args): Promise<void> {
     await this.kill();
-    this.#args = args;
-    await this.#launch();
+    this.#options = { ...this.#options, args };
+    const { program, isReady } = this.#options;
+    this.#process = new Program(program, this.#options);
+    this.#process.child.unref();
+    await waitFor(`${program} is ready`, isReady, {
+      ...this.#process.whileRunning,
+      timeoutMs: 240_000,
+      intervalMs: 50,
+    });
   }
 
-  /** It stays connected to everybody and says nothing more. */
+  /** Freezes the server. Its connections stay open. */
   pause(): void {
-    this.#child?.kill("SIGSTOP");
+    this.#process?.child.kill("SIGSTOP");
   }
 
   resume(): void {
-    this.#child?.kill("SIGCONT");
-  }
-
-  /** The last lines of its log, for a message about a failure. */
-  logTail(lines = 20): string {
-    return readFileSync(this.#options.logFile, "utf8").trimEnd().split("\n").slice(-lines).join("\n");
-  }
-
-  async #launch(): Promise<void> {
-    const { program, env, logFile, isReady } = this.#options;
-    const log = openSync(logFile, "a");
-    // prctl(2), PR_SET_PDEATHSIG: the kernel ends it when this process ends, be it by SIGKILL.
-    this.#child = spawn("setpriv", ["--pdeathsig", "SIGKILL", program, ...this.#args], {
-      stdio: ["ignore", log, log],
-      env: { PATH: process.env["PATH"] ?? "", ...env },
-    });
-    this.#child.unref();
-    closeSync(log);
-    let failure: Error | undefined;
-    this.#child.once("error", (error) => {
-      failure = error;
-    });
-    const name = basename(program);
-    for (const startMs = performance.now(); ; ) {
-      await sleep(POLL_MS);
-      if (failure !== undefined) throw failure;
-      if (!this.isRunning) throw new Error(`${name} ended while it started:\n${this.logTail()}`);
-      if (await isReady().catch(() => false)) return;
-      if (performance.now() - startMs > START_LIMIT_MS) {
-        const tail = this.logTail();
-        await this.kill();
-        throw new Error(`${name} is not ready after ${START_LIMIT_MS / 1000} s:\n${tail}`);
-      }
-    }
+    this.#process?.child.kill("SIGCONT");
   }
 }

@@ -1,14 +1,10 @@
-import { execFile } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { rmSync } from "node:fs";
 import { join } from "node:path";
-import { promisify } from "node:util";
-import { freePorts } from "@bulrush/testkit";
-import { CertificateAuthority, type TlsFiles, writeTlsFiles } from "../lab/certificates.ts";
+import { CertificateAuthority, freePorts, tempDirectory } from "@bulrush/testkit";
+import { execa } from "execa";
+import type { TlsFiles } from "../tls.ts";
 import { kubeBinaries } from "./binaries.ts";
 import { Daemon } from "./daemon.ts";
-
-const run = promisify(execFile);
 
 export interface EtcdOptions {
   /** Serve TLS and ask each client for a certificate of {@link EtcdServer.tls}'s CA. Default: plain. */
@@ -50,10 +46,9 @@ export class EtcdServer {
   /** Starts one and waits until it serves (0.1 to 1 s). */
   static async start(options: EtcdOptions = {}): Promise<EtcdServer> {
     const { etcd } = kubeBinaries();
-    const directory = mkdtempSync(join(tmpdir(), "bulrush-etcd-"));
-    process.once("exit", () => rmSync(directory, { recursive: true, force: true }));
+    const directory = tempDirectory();
     const [port = 0, peerPort = 0] = await freePorts(2);
-    const files = options.tls === true ? await makeTls(directory) : undefined;
+    const files = options.tls === true ? issueTls() : undefined;
     const scheme = files === undefined ? "http" : "https";
     const client = `${scheme}://127.0.0.1:${port}`;
     const peer = `http://127.0.0.1:${peerPort}`;
@@ -61,9 +56,9 @@ export class EtcdServer {
       files === undefined
         ? []
         : [
-            `--cert-file=${files.server.cert}`,
-            `--key-file=${files.server.key}`,
-            `--trusted-ca-file=${files.server.ca}`,
+            `--cert-file=${files.server.certFile}`,
+            `--key-file=${files.server.keyFile}`,
+            `--trusted-ca-file=${files.server.caFile}`,
             "--client-cert-auth",
           ];
     const daemon = await Daemon.start({
@@ -134,13 +129,11 @@ export class EtcdServer {
   }
 }
 
-async function makeTls(directory: string): Promise<{ readonly server: TlsFiles; readonly client: TlsFiles }> {
-  const ca = await CertificateAuthority.create("etcd CA");
-  const server = await ca.issue({ commonName: "etcd", ipSans: ["127.0.0.1"], dnsSans: ["localhost"] });
-  const client = await ca.issue({ commonName: "bulrush" });
+function issueTls(): { readonly server: TlsFiles; readonly client: TlsFiles } {
+  const ca = new CertificateAuthority("etcd CA");
   return {
-    server: writeTlsFiles(directory, "server", ca, server),
-    client: writeTlsFiles(directory, "client", ca, client),
+    server: ca.issue({ commonName: "etcd", ips: ["127.0.0.1"], dnsNames: ["localhost"] }),
+    client: ca.issue({ commonName: "bulrush" }),
   };
 }
 
@@ -151,18 +144,10 @@ async function etcdctl(
   args: readonly string[],
   options: { readonly input?: string /** "permission denied" counts as an answer. */; readonly lenient?: boolean } = {},
 ): Promise<string> {
-  const tlsArgs = tls === undefined ? [] : [`--cacert=${tls.ca}`, `--cert=${tls.cert}`, `--key=${tls.key}`];
-  try {
-    const running = run(kubeBinaries().etcdctl, [`--endpoints=${endpoint}`, ...tlsArgs, ...login, ...args], {
-      env: {},
-      maxBuffer: 64 << 20,
-      encoding: "utf8",
-    });
-    running.child.stdin?.end(options.input ?? "");
-    return (await running).stdout;
-  } catch (error) {
-    const { stderr = "" } = error as { readonly stderr?: string };
-    if (options.lenient === true && /user name is empty|permission denied/.test(stderr)) return "";
-    throw new Error(`etcdctl ${args.join(" ")}: ${stderr.trim() || String(error)}`, { cause: error });
-  }
+  const tlsArgs = tls === undefined ? [] : [`--cacert=${tls.caFile}`, `--cert=${tls.certFile}`, `--key=${tls.keyFile}`];
+  const run = execa({ extendEnv: false, env: {}, input: options.input ?? "", stripFinalNewline: false, reject: false });
+  const result = await run`${kubeBinaries().etcdctl} --endpoints=${endpoint} ${tlsArgs} ${login} ${args}`;
+  const isTolerated = options.lenient === true && /user name is empty|permission denied/.test(result.stderr);
+  if (result.failed && !isTolerated) throw new Error(result.message);
+  return result.stdout;
 }

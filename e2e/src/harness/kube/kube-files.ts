@@ -1,38 +1,38 @@
 import { generateKeyPairSync } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { CertificateAuthority, type TlsFiles, writeTlsFiles } from "../lab/certificates.ts";
+import { CertificateAuthority, type Identity } from "@bulrush/testkit";
 
 export const ADMIN_TOKEN = "admin-token";
 
 /** The keys of a kube-apiserver. */
 export interface KubeFiles {
-  readonly server: TlsFiles;
+  readonly server: Identity;
   /** A client of the group system:masters. */
-  readonly admin: TlsFiles;
+  readonly admin: Identity;
   readonly caPem: string;
   readonly serviceAccountKey: string;
   readonly serviceAccountPublicKey: string;
   readonly tokens: string;
 }
 
-export async function writeKubeFiles(directory: string): Promise<KubeFiles> {
-  const ca = await CertificateAuthority.create("kubernetes");
-  const server = await ca.issue({
+export function writeKubeFiles(directory: string): KubeFiles {
+  const ca = new CertificateAuthority("kubernetes");
+  const server = ca.issue({
     commonName: "kube-apiserver",
-    ipSans: ["127.0.0.1", "10.96.0.1"],
-    dnsSans: ["localhost", "kubernetes.default.svc"],
+    ips: ["127.0.0.1", "10.96.0.1"],
+    dnsNames: ["localhost", "kubernetes.default.svc"],
   });
-  const admin = await ca.issue({ commonName: "admin", organization: "system:masters" });
+  const admin = ca.issue({ commonName: "admin", organization: "system:masters" });
   const { privateKey, publicKey } = generateKeyPairSync("rsa", {
     modulusLength: 2048,
     privateKeyEncoding: { type: "pkcs8", format: "pem" },
     publicKeyEncoding: { type: "spki", format: "pem" },
   });
   const files: KubeFiles = {
-    server: writeTlsFiles(directory, "server", ca, server),
-    admin: writeTlsFiles(directory, "admin", ca, admin),
-    caPem: ca.caPem,
+    server,
+    admin,
+    caPem: ca.ca.toString(),
     serviceAccountKey: join(directory, "sa.key"),
     serviceAccountPublicKey: join(directory, "sa.pub"),
     tokens: join(directory, "tokens.csv"),

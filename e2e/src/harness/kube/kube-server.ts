@@ -1,7 +1,6 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { rmSync } from "node:fs";
 import { join } from "node:path";
-import { freePorts } from "@bulrush/testkit";
+import { freePorts, tempDirectory } from "@bulrush/testkit";
 import { kubeBinaries } from "./binaries.ts";
 import { Daemon } from "./daemon.ts";
 import { EtcdServer } from "./etcd-server.ts";
@@ -58,9 +57,8 @@ export class KubeServer {
   /** Starts both and waits until the API server is ready. */
   static async start(options: KubeOptions = {}): Promise<KubeServer> {
     const program = kubeBinaries()["kube-apiserver"];
-    const directory = mkdtempSync(join(tmpdir(), "bulrush-kube-"));
-    process.once("exit", () => rmSync(directory, { recursive: true, force: true }));
-    const files = await writeKubeFiles(directory);
+    const directory = tempDirectory();
+    const files = writeKubeFiles(directory);
     const etcd = await EtcdServer.start();
     const [port = 0] = await freePorts(1);
     const url = `https://127.0.0.1:${port}`;
@@ -124,9 +122,9 @@ function apiserverArgs(
     "--bind-address=127.0.0.1",
     `--secure-port=${port}`,
     "--advertise-address=127.0.0.1",
-    `--tls-cert-file=${files.server.cert}`,
-    `--tls-private-key-file=${files.server.key}`,
-    `--client-ca-file=${files.server.ca}`,
+    `--tls-cert-file=${files.server.certFile}`,
+    `--tls-private-key-file=${files.server.keyFile}`,
+    `--client-ca-file=${files.server.caFile}`,
     `--token-auth-file=${files.tokens}`,
     "--service-account-issuer=https://kubernetes.default.svc",
     `--service-account-key-file=${files.serviceAccountPublicKey}`,

@@ -2,11 +2,10 @@
  * npm run setup:kube: builds kube-apiserver, etcd and etcdctl for the tests that run against real ones. Where they are
  * built already it says so and ends.
  */
-import { spawn } from "node:child_process";
 import { mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
-import { tryLock } from "@bulrush/testkit";
+import { tryLock, waitFor } from "@bulrush/testkit";
+import { execa } from "execa";
 import {
   binariesIn,
   BUILD_FLAGS,
@@ -33,48 +32,19 @@ function seconds(): string {
   return `${Math.round((performance.now() - startedMs) / 1000)} s`;
 }
 
-/** One binary. Undefined when it worked, else what went wrong. */
-async function build(output: string, path: string): Promise<string | undefined> {
-  // A group of its own: its compilers end with it.
-  const child = spawn("go", ["build", ...BUILD_FLAGS, "-o", output, path], {
+/** Builds one binary, or exits with the compiler's output. */
+async function build(output: string, path: string): Promise<void> {
+  const progress = setInterval(() => say(`still building ${basename(output)} (${seconds()})`), PROGRESS_MS);
+  const run = execa({
     cwd: TOOLS_DIRECTORY,
     env: goEnvironment(),
-    stdio: ["ignore", "ignore", "pipe"],
-    detached: true,
+    timeout: LIMIT_MS,
+    killDescendants: true,
+    reject: false,
   });
-  const stop = (): void => {
-    try {
-      if (child.pid !== undefined) process.kill(-child.pid, "SIGKILL");
-    } catch {
-      // It has ended.
-    }
-  };
-  process.once("exit", stop);
-  let isLate = false;
-  const limit = setTimeout(
-    () => {
-      isLate = true;
-      stop();
-    },
-    LIMIT_MS - (performance.now() - startedMs),
-  );
-  const progress = setInterval(() => say(`still building ${basename(output)} (${seconds()})`), PROGRESS_MS);
-  let errors = "";
-  child.stderr.setEncoding("utf8").on("data", (text: string) => {
-    errors = (errors + text).slice(-4000);
-  });
-  const code = await new Promise<number | undefined>((resolve) => {
-    child.once("error", (error) => {
-      errors += error.message;
-      resolve(undefined);
-    });
-    child.once("close", (status) => resolve(status ?? undefined));
-  });
-  clearTimeout(limit);
+  const { failed, shortMessage, stderr } = await run`go build ${BUILD_FLAGS} -o ${output} ${path}`;
   clearInterval(progress);
-  process.off("exit", stop);
-  if (code === 0) return undefined;
-  return isLate ? `took longer than ${LIMIT_MS / 60_000} minutes` : errors.trim() || "was ended by a signal";
+  if (failed) fail(`${shortMessage}\n${stderr.slice(-4000)}`);
 }
 
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(signal, () => process.exit(1));
@@ -86,12 +56,10 @@ if (binariesIn(directory) !== undefined) {
   process.exit(0);
 }
 
-let unlock = await tryLock(basename(directory));
-if (unlock === undefined) say("another process is building; waiting for it");
-while (unlock === undefined) {
-  if (performance.now() - startedMs > LIMIT_MS) fail("the other process did not finish in 20 minutes");
-  await sleep(1000);
-  unlock = await tryLock(basename(directory));
+const lock = async (): Promise<boolean> => (await tryLock(basename(directory))) !== undefined;
+if (!(await lock())) {
+  say("another process is building; waiting for it");
+  await waitFor("the other build has finished", lock, { timeoutMs: LIMIT_MS });
 }
 if (binariesIn(directory) !== undefined) {
   say("built by another process");
@@ -108,8 +76,7 @@ for (const name of readdirSync(dirname(directory)))
 const temporary = mkdtempSync(`${directory}.`);
 process.on("exit", () => rmSync(temporary, { recursive: true, force: true }));
 for (const [name, path] of Object.entries(KUBE_PROGRAMS)) {
-  const error = await build(join(temporary, name), path);
-  if (error !== undefined) fail(`${name} could not be built:\n${error}`);
+  await build(join(temporary, name), path);
   say(`${name} is built (${seconds()})`);
 }
 rmSync(directory, { recursive: true, force: true });

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
+import { waitFor } from "@bulrush/testkit";
 import type { KubeAdmin, KubeObject } from "./kube-admin.ts";
 import { KubeRefusal } from "./kube-admin.ts";
 import { REPOSITORY } from "../paths.ts";
@@ -11,7 +11,6 @@ const TYPHA_ROLE_FILE: string = join(REPOSITORY, "deploy/helm/bulrush/files/typh
 const RBAC = "rbac.authorization.k8s.io";
 const NAMESPACE = "default";
 const ACCOUNT = "bulrush-typha";
-const LIMIT_MS = 120_000;
 
 /** A rule of a ClusterRole (rbac/v1 `PolicyRule`), as far as it is there. */
 export interface RoleRule {
@@ -74,15 +73,14 @@ export class ShippedRole {
 
   /** A server reads its own roles by a watch. */
   async #untilInForce(without: readonly string[]): Promise<void> {
-    const startMs = performance.now();
     for (const { apiGroups = [], resources = [] } of this.rules) {
       const [group = ""] = apiGroups;
       for (const resource of resources) {
         const wanted = !without.includes(resource);
-        while ((await this.#mayList(group, resource)) !== wanted) {
-          if (performance.now() - startMs > LIMIT_MS) throw new Error(`The role is not in force for ${resource}`);
-          await sleep(20);
-        }
+        await waitFor(
+          `the role is in effect for ${resource}`,
+          async () => (await this.#mayList(group, resource)) === wanted,
+        );
       }
     }
   }

@@ -1,7 +1,8 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
+import { must } from "@bulrush/base";
 import type { Resource, Update } from "@bulrush/model";
-import { CertificateAuthority, type TlsFiles, writeTlsFiles } from "./certificates.ts";
+import { agentTlsEnv, issueSyncTls, type SyncTls, typhaTlsEnv } from "../tls.ts";
 import { FABRIC_ADDRESS, LabNetwork } from "./network.ts";
 import { type LabPlan, planLab } from "./plan.ts";
 import { Prober } from "./prober.ts";
@@ -11,11 +12,9 @@ import { directoryStore, type LabStore } from "./store.ts";
 export const SYNC_PORT = 5473;
 export const ADMIN_PORT = 9097;
 export const ADMIN_URL: string = `http://127.0.0.1:${ADMIN_PORT}`;
-export const SERVER_NAME = "typha-server";
-export const CLIENT_NAME = "typha-client";
 
 export interface ClusterOptions {
-  /** Where the lab keeps logs, certificates and agents' state. Made when missing. */
+  /** Where the lab keeps logs and agents' state. Made when missing. */
   readonly workDir: string;
   /** A directory of manifests. */
   readonly manifestDir: string;
@@ -38,55 +37,25 @@ export interface ClusterOptions {
  */
 export class LabCluster {
   readonly network: LabNetwork;
-  readonly prober: Prober;
-  /** Who signed every certificate of the cluster. */
-  readonly authority: CertificateAuthority;
+  readonly prober: Prober = new Prober();
+  readonly tls: SyncTls = issueSyncTls();
   readonly store: LabStore;
   readonly #options: ClusterOptions;
-  readonly #server: TlsFiles;
-  readonly #client: TlsFiles;
   #typha: Program | undefined;
   readonly #agents = new Map<string, Program>();
 
-  private constructor(
-    options: ClusterOptions,
-    parts: { readonly network: LabNetwork; readonly store: LabStore },
-    authority: CertificateAuthority,
-    server: TlsFiles,
-    client: TlsFiles,
-  ) {
+  private constructor(options: ClusterOptions, network: LabNetwork, store: LabStore) {
     this.#options = options;
-    this.authority = authority;
-    this.store = parts.store;
-    this.#server = server;
-    this.#client = client;
-    this.network = parts.network;
-    this.prober = new Prober();
+    this.network = network;
+    this.store = store;
   }
 
   /** Certificates and wires; no program runs yet. Call it inside the lab. */
   static async create(options: ClusterOptions): Promise<LabCluster> {
     mkdirSync(options.workDir, { recursive: true });
-    const ca = await CertificateAuthority.create();
-    const server = await ca.issue({ commonName: SERVER_NAME });
-    const client = await ca.issue({ commonName: CLIENT_NAME });
     const network = new LabNetwork();
     const store = await (options.openStore?.() ?? directoryStore(options.manifestDir));
-    return new LabCluster(
-      options,
-      { network, store },
-      ca,
-      writeTlsFiles(options.workDir, "typha", ca, server),
-      writeTlsFiles(options.workDir, "agent", ca, client),
-    );
-  }
-
-  get clientTls(): TlsFiles {
-    return this.#client;
-  }
-
-  get serverTls(): TlsFiles {
-    return this.#server;
+    return new LabCluster(options, network, store);
   }
 
   get typha(): Program {
@@ -113,15 +82,10 @@ export class LabCluster {
         ...this.store.typhaEnv,
         TYPHA_SERVERHOST: FABRIC_ADDRESS,
         TYPHA_SERVERPORT: String(SYNC_PORT),
-        TYPHA_CAFILE: this.#server.ca,
-        TYPHA_SERVERCERTFILE: this.#server.cert,
-        TYPHA_SERVERKEYFILE: this.#server.key,
-        TYPHA_CLIENTCN: CLIENT_NAME,
+        ...typhaTlsEnv(this.tls.server),
         TYPHA_ADMINPORT: String(ADMIN_PORT),
         TYPHA_HEALTHENABLED: "true",
         TYPHA_PROMETHEUSMETRICSENABLED: "true",
-        TYPHA_LOGFILEPATH: "none",
-        TYPHA_LOGSEVERITYSYS: "none",
         TYPHA_SHUTDOWNTIMEOUTSECS: "5",
         ...this.#options.typhaEnv,
         ...env,
@@ -131,7 +95,7 @@ export class LabCluster {
 
   /** `env`: more settings for this one, such as another name than the host's. */
   startAgent(host: string, env: Readonly<Record<string, string>> = {}): Program {
-    const { namespace } = this.network.host(host) ?? fail(`The lab has no host ${host}`);
+    const { namespace } = must(this.network.host(host), host);
     const stateDir = join(this.#options.workDir, `state-${host}`);
     mkdirSync(stateDir, { recursive: true });
     const agent = Program.start({
@@ -141,13 +105,8 @@ export class LabCluster {
       env: {
         FELIX_FELIXHOSTNAME: host,
         FELIX_TYPHAADDR: `${FABRIC_ADDRESS}:${SYNC_PORT}`,
-        FELIX_TYPHACAFILE: this.#client.ca,
-        FELIX_TYPHACERTFILE: this.#client.cert,
-        FELIX_TYPHAKEYFILE: this.#client.key,
-        FELIX_TYPHACN: SERVER_NAME,
+        ...agentTlsEnv(this.tls.client),
         FELIX_HEALTHENABLED: "true",
-        FELIX_LOGFILEPATH: "none",
-        FELIX_LOGSEVERITYSYS: "none",
         FELIX_STATEDIR: stateDir,
         FELIX_ADMINSOCKETPATH: join(stateDir, "agent.sock"),
         // Files of one machine: the hosts of a lab would share them.
@@ -197,8 +156,4 @@ export class LabCluster {
     if (this.#typha !== undefined) parts.push(`--- typha\n${this.#typha.logTail()}`);
     return parts.join("\n");
   }
-}
-
-function fail(message: string): never {
-  throw new Error(message);
 }

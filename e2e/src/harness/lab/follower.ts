@@ -1,7 +1,9 @@
+import assert from "node:assert/strict";
 import type { Update } from "@bulrush/model";
 import { hashValue } from "@bulrush/proto";
 import { type SyncClient, tlsFromParameters } from "@bulrush/sync-client";
-import type { TlsFiles } from "./certificates.ts";
+import { waitFor } from "@bulrush/testkit";
+import { clientTlsParameters, type TlsFiles } from "../tls.ts";
 import { contentsOf } from "./contents.ts";
 import { createFelixClient } from "./felix-client.ts";
 
@@ -16,7 +18,6 @@ export interface FollowerOptions {
   readonly host: string;
   readonly port: number;
   readonly tls: TlsFiles;
-  readonly serverCN: string;
 }
 
 function contentsHash(path: string, value: unknown): string {
@@ -34,15 +35,9 @@ export class Follower {
   readonly #client: SyncClient;
   readonly #hashes = new Map<string, string>();
   #isInSync = false;
-  #waiters: (() => void)[] = [];
 
   constructor(options: FollowerOptions) {
-    const tls = tlsFromParameters({
-      caFile: options.tls.ca,
-      certFile: options.tls.cert,
-      keyFile: options.tls.key,
-      serverCN: options.serverCN,
-    });
+    const tls = tlsFromParameters(clientTlsParameters(options.tls));
     this.#client = createFelixClient({
       servers: [{ host: options.host, port: options.port }],
       ...(tls === undefined ? {} : { tls }),
@@ -55,19 +50,13 @@ export class Follower {
         },
         onStatusUpdated: (status) => {
           this.#isInSync = status === "in-sync";
-          this.#wake();
         },
         onSequence: (sequence) => {
           this.#client.ack(sequence);
-          this.#wake();
         },
       },
     });
     this.#client.start();
-  }
-
-  #wake(): void {
-    for (const waiter of this.#waiters.splice(0)) waiter();
   }
 
   /**
@@ -76,27 +65,15 @@ export class Follower {
    */
   async reaches(updates: readonly Update[], timeoutMs: number): Promise<number> {
     const wanted = new Map(updates.map(({ path, value }) => [path, contentsHash(path, value)]));
-    const deadlineMs = performance.now() + timeoutMs;
-    for (;;) {
-      const differences = this.#differences(wanted);
+    const reached = (): number => {
+      const { phase, serverSequence, lastError } = this.#client.state();
       // After a disconnect the client still reports the old server's sequence, which a new server may never reach.
-      const state = this.#client.state();
-      const sequence = state.phase === "streaming" ? state.serverSequence : undefined;
-      if (this.#isInSync && differences.length === 0 && sequence !== undefined) return sequence;
-      const leftMs = deadlineMs - performance.now();
-      if (leftMs <= 0) {
-        const { phase, lastError } = this.#client.state();
-        const why = differences.length > 0 ? differences.slice(0, 5).join(", ") : `stream is ${phase}`;
-        throw new Error(`Typha did not reach the manifests: ${why} (${lastError?.message ?? "no connection error"})`);
-      }
-      await new Promise<void>((resolve) => {
-        const timer = setTimeout(resolve, Math.min(leftMs, 250));
-        this.#waiters.push(() => {
-          clearTimeout(timer);
-          resolve();
-        });
-      });
-    }
+      assert.ok(this.#isInSync && phase === "streaming" && serverSequence !== undefined, lastError?.message ?? phase);
+      const differences = this.#differences(wanted);
+      assert.ok(differences.length === 0, differences.slice(0, 5).join(", "));
+      return serverSequence;
+    };
+    return waitFor("Typha serves the manifests", reached, { timeoutMs });
   }
 
   #differences(wanted: ReadonlyMap<string, string>): string[] {

@@ -1,6 +1,7 @@
 import { join } from "node:path";
 import type { Resource } from "@bulrush/model";
 import { openNftConnection } from "@bulrush/nftables";
+import { runningPod } from "../resources.ts";
 import type { LabNetwork } from "./network.ts";
 import { LabSession } from "./session.ts";
 import { writeManifest } from "./write-manifest.ts";
@@ -33,14 +34,9 @@ const CLIENTS = [
 
 function pod(name: string, node: string, ip: string, role: string): Resource {
   const ports = Object.values(PORTS).map((containerPort, i) => ({ containerPort, protocol: i === 2 ? "UDP" : "TCP" }));
-  return {
-    apiVersion: "v1",
-    kind: "Pod",
-    metadata: { name, namespace: "world", labels: { role } },
-    // Only the client pods are listened to by nobody: the traffic brings its own listeners to the server.
-    spec: { nodeName: node, containers: [{ name: "main", ports: role === "server" ? [] : ports }] },
-    status: { phase: "Running", podIPs: [{ ip }] },
-  };
+  // The traffic generator opens its own listeners on the server.
+  const served = role === "server" ? [] : ports;
+  return runningPod({ namespace: "world", name, labels: { role }, node, ips: [ip], ports: served });
 }
 
 export function guardedWorld(): Resource[] {

@@ -1,6 +1,9 @@
+import assert from "node:assert/strict";
 import { type LoadedManifests, loadManifests } from "@bulrush/datastore/manifests";
 import type { Update } from "@bulrush/model";
-import { ADMIN_URL, type ClusterOptions, LabCluster, SERVER_NAME, SYNC_PORT } from "./cluster.ts";
+import { waitFor } from "@bulrush/testkit";
+import { fetchClients } from "../endpoints.ts";
+import { ADMIN_PORT, type ClusterOptions, LabCluster, SYNC_PORT } from "./cluster.ts";
 import { Follower } from "./follower.ts";
 import { Judge } from "./verdicts.ts";
 import { allFlows, type PodFlow } from "./matrix.ts";
@@ -23,11 +26,6 @@ export interface Refreshed {
   readonly appliedAtMs: number;
 }
 
-interface ClientView {
-  readonly hostname: string;
-  readonly appliedSequence: number | null;
-}
-
 /** On a machine that does much else, programs alone take a minute to start. */
 const DEFAULT_TIMEOUT_MS = 240_000;
 
@@ -48,12 +46,7 @@ export class LabSession {
   static async start(options: ClusterOptions): Promise<LabSession> {
     const session = new LabSession(options, await LabCluster.create(options));
     session.cluster.startTypha();
-    session.#follower = new Follower({
-      host: FABRIC_ADDRESS,
-      port: SYNC_PORT,
-      tls: session.cluster.clientTls,
-      serverCN: SERVER_NAME,
-    });
+    session.#follower = new Follower({ host: FABRIC_ADDRESS, port: SYNC_PORT, tls: session.cluster.tls.client });
     return session;
   }
 
@@ -80,24 +73,18 @@ export class LabSession {
 
   /** Waits until Typha holds these KVs and every agent's kernel does. */
   async settle(updates: readonly Update[], timeoutMs: number = DEFAULT_TIMEOUT_MS): Promise<void> {
-    const deadlineMs = performance.now() + timeoutMs;
     if (this.#follower === undefined) throw new Error("The session was not started");
     const sequence = await this.#follower.reaches(updates, timeoutMs).catch((error: Error) => {
       throw new Error(`${this.cluster.logs()}\n${error.message}`);
     });
-    for (;;) {
-      const clients = await fetchClients();
-      const behind = this.plan.hosts.filter(({ name }) => {
+    const applied = async (): Promise<void> => {
+      const clients = await fetchClients(ADMIN_PORT);
+      for (const { name } of this.plan.hosts) {
         const client = clients.findLast(({ hostname }) => hostname === name);
-        return client === undefined || (client.appliedSequence ?? -1) < sequence;
-      });
-      if (behind.length === 0) return;
-      if (performance.now() > deadlineMs) {
-        const names = behind.map(({ name }) => name).join(", ");
-        throw new Error(`${this.cluster.logs()}\nNot in the kernel after ${timeoutMs} ms on: ${names}`);
+        assert.ok((client?.appliedSequence ?? -1) >= sequence, `${name} is behind`);
       }
-      await new Promise((resolve) => setTimeout(resolve, 4));
-    }
+    };
+    await waitFor("every agent has applied the change", applied, { timeoutMs, diagnostics: () => this.cluster.logs() });
   }
 
   /** Tries every flow of the present plan for real, and explains it. */
@@ -125,15 +112,5 @@ export class LabSession {
   async stop(): Promise<void> {
     await this.#follower?.stop();
     await this.cluster.stop();
-  }
-}
-
-/** The clients of Typha with the sequence that each has in its kernel; none while Typha is not there. */
-async function fetchClients(): Promise<readonly ClientView[]> {
-  try {
-    const response = await fetch(`${ADMIN_URL}/api/v1/clients`);
-    return ((await response.json()) as { clients: readonly ClientView[] }).clients;
-  } catch {
-    return [];
   }
 }

@@ -1,5 +1,6 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
+import { must } from "@bulrush/base";
 import { formatAddress } from "@bulrush/ip";
 import type { Resource } from "@bulrush/model";
 import { LabNetwork } from "./network.ts";
@@ -7,7 +8,6 @@ import type { HostPlan } from "./plan.ts";
 import { type Probe, Prober } from "./prober.ts";
 import { Program } from "../program.ts";
 import { writeManifest } from "./write-manifest.ts";
-import { required } from "../../scenarios/required.ts";
 import { WORK_DIR } from "./guarded-fixture.ts";
 
 /** A probe and what policy says of it. */
@@ -49,12 +49,12 @@ export class LoneAgent {
   }
 
   agentOf(host: string): Program {
-    return required(this.#agents.get(host), `an agent on ${host}`);
+    return must(this.#agents.get(host), `an agent on ${host}`);
   }
 
   /** Default: on the first host. */
   start(host: string = this.#host): void {
-    const { namespace } = required(this.network.host(host), host);
+    const { namespace } = must(this.network.host(host), host);
     const agent = Program.start({
       name: "bulrush-agent",
       namespace,
@@ -64,7 +64,6 @@ export class LoneAgent {
         BULRUSH_DATASTORE_DIR: this.directory,
         FELIX_FELIXHOSTNAME: host,
         FELIX_HEALTHENABLED: "true",
-        FELIX_LOGFILEPATH: "none",
         FELIX_STATEDIR: join(WORK_DIR, `state-${host}`),
         FELIX_ADMINSOCKETPATH: "none",
         ...this.#env,
@@ -95,8 +94,8 @@ export class LoneAgent {
 
   /** A probe from one host to a port of another's first address. */
   probe(from: string, to: string, protocol: Probe["protocol"], port: number, connects: boolean): Expected {
-    const [source, target] = [required(this.network.host(from), from), required(this.network.host(to), to)];
-    const address = required(target.plan.addresses[0], `an address of ${to}`);
+    const [source, target] = [must(this.network.host(from), from), must(this.network.host(to), to)];
+    const address = must(target.plan.addresses[0], `an address of ${to}`);
     const what = `${from} -> ${to} (${formatAddress(address)}) ${protocol}/${port}`;
     return { what, from: source.namespace, to: address, protocol, port, connects };
   }

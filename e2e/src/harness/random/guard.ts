@@ -4,6 +4,7 @@ import type { Resource } from "@bulrush/model";
 import type { Choices } from "@bulrush/testkit";
 import type { LabSession } from "../lab/session.ts";
 import { Traffic, type TrafficFlow, type TrafficReport } from "../lab/traffic.ts";
+import { runningPod } from "../resources.ts";
 import { GUARDED_LABEL } from "./random-kubernetes.ts";
 
 /**
@@ -30,13 +31,7 @@ const NETS = {
 const PORTS = [7100, 7200, 7300] as const;
 
 function pod(name: string, node: string, addresses: readonly string[], guard: string): Resource {
-  return {
-    apiVersion: "v1",
-    kind: "Pod",
-    metadata: { namespace: NAMESPACE, name, labels: { guard } },
-    spec: { nodeName: node, containers: [{ name: "main" }] },
-    status: { phase: "Running", podIPs: addresses.map((ip) => ({ ip })) },
-  };
+  return runningPod({ namespace: NAMESPACE, name, labels: { guard }, node, ips: addresses });
 }
 
 function udp(port: number): { protocol: string; destination: { ports: string[] } } {

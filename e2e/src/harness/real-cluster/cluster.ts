@@ -3,10 +3,11 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync } from "node:fs";
 import { basename, delimiter, join } from "node:path";
+import { waitFor } from "@bulrush/testkit";
 import { CACHE, progress } from "./cache.ts";
 import { Cgroup } from "./cgroups.ts";
 import { startControlPlane } from "./control-plane.ts";
-import { DEADLINE_SECONDS, eventually } from "./eventually.ts";
+import { CLUSTER_WAIT, DEADLINE_SECONDS } from "./deadline.ts";
 import { ClusterNode } from "./node.ts";
 import { quote, Sandbox } from "./sandbox.ts";
 import { runtimePackages } from "./tools.ts";
@@ -130,10 +131,14 @@ export class Cluster {
   }
 
   #podCidrs({ name }: ClusterNode): Promise<string[]> {
-    return eventually(`${name} to register`, async () => {
-      const { spec } = await this.get<{ spec: { podCIDRs?: string[] } }>("node", name);
-      return spec.podCIDRs ?? assert.fail("no pod CIDRs");
-    });
+    return waitFor(
+      `${name} to register`,
+      async () => {
+        const { spec } = await this.get<{ spec: { podCIDRs?: string[] } }>("node", name);
+        return spec.podCIDRs ?? assert.fail("no pod CIDRs");
+      },
+      CLUSTER_WAIT,
+    );
   }
 
   kubectl(...args: string[]): Promise<string> {

@@ -1,5 +1,6 @@
+import { waitFor } from "@bulrush/testkit";
 import { CONTROL_PLANE, configureDeviceScript, POD_CIDRS, SERVICE_CIDRS } from "./addresses.ts";
-import { eventually } from "./eventually.ts";
+import { CLUSTER_WAIT } from "./deadline.ts";
 import type { Sandbox } from "./sandbox.ts";
 import { KUBERNETES_VERSION } from "./tools.ts";
 
@@ -55,7 +56,7 @@ export async function startControlPlane(sandbox: Sandbox): Promise<void> {
     "--enable-admission-plugins=NodeRestriction",
     "--allow-privileged",
   ]);
-  await eventually("the API server", () => sandbox.shell("kubectl get --raw /readyz"));
+  await waitFor("the API server", () => sandbox.shell("kubectl get --raw /readyz"), CLUSTER_WAIT);
   const common = ["--kubeconfig=admin.conf", "--leader-elect=false", "--secure-port=0"];
   sandbox.daemon("kube-scheduler", common);
   sandbox.daemon("kube-controller-manager", [

@@ -1,9 +1,10 @@
 /** Checks that a healthy install is quiet: no warning, no restart, no alert. */
 import assert from "node:assert/strict";
 import { join } from "node:path";
+import { waitFor } from "@bulrush/testkit";
 import { progress } from "./cache.ts";
 import type { Cluster } from "./cluster.ts";
-import { eventually } from "./eventually.ts";
+import { CLUSTER_WAIT } from "./deadline.ts";
 import { BULRUSH_PODS, type Network } from "./install.ts";
 import { REPOSITORY } from "../paths.ts";
 
@@ -59,11 +60,15 @@ export async function expectNoAlerts(cluster: Cluster): Promise<void> {
     ]);
     return output.split("\n").filter((line) => line !== "");
   };
-  await eventually("Prometheus to scrape every pod with no pending alert", async () => {
-    const pods = (await cluster.kubectl("get", "pods", ...BULRUSH_PODS, "--output=name")).split("\n");
-    const scraped = await query("min_over_time(up[20s]) == 1 and up offset 20s");
-    assert.equal(scraped.length, pods.length, `only these targets are up: ${scraped.join()}`);
-    assert.deepEqual(await query("count_over_time(ALERTS[20s])"), []);
-  });
+  await waitFor(
+    "Prometheus to scrape every pod with no pending alert",
+    async () => {
+      const pods = (await cluster.kubectl("get", "pods", ...BULRUSH_PODS, "--output=name")).split("\n");
+      const scraped = await query("min_over_time(up[20s]) == 1 and up offset 20s");
+      assert.equal(scraped.length, pods.length, `only these targets are up: ${scraped.join()}`);
+      assert.deepEqual(await query("count_over_time(ALERTS[20s])"), []);
+    },
+    CLUSTER_WAIT,
+  );
   assert.deepEqual(await query('count_over_time(ALERTS{alertstate="firing"}[1h])'), []);
 }

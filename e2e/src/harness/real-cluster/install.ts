@@ -1,5 +1,5 @@
 import type { Cluster, CniPlugin } from "./cluster.ts";
-import { DEADLINE_SECONDS } from "./eventually.ts";
+import { DEADLINE_SECONDS } from "./deadline.ts";
 import { followGuide } from "./guide.ts";
 
 /** The pod network provider: an existing CNI plugin, or Bulrush with `networking.enabled`. */

@@ -1,8 +1,9 @@
 /** Upgrade, drain, reboot and uninstall. Each expects a two-node cluster with Bulrush and the workloads running. */
 import assert from "node:assert/strict";
+import { waitFor } from "@bulrush/testkit";
 import { progress } from "./cache.ts";
 import type { Cluster } from "./cluster.ts";
-import { DEADLINE_SECONDS, eventually } from "./eventually.ts";
+import { CLUSTER_WAIT, DEADLINE_SECONDS } from "./deadline.ts";
 import { followGuide } from "./guide.ts";
 import { UPGRADE_TAG } from "./images.ts";
 import { BULRUSH_PODS, type Network, waitForRollout } from "./install.ts";
@@ -33,10 +34,19 @@ export async function upgradeUnderTraffic(cluster: Cluster, flags: string): Prom
   const results = await probePaths(await listPaths(cluster), async () => {
     await followGuide(cluster, "upgrade", flags);
     await waitForRollout(cluster);
-    await eventually("the old pods to terminate", async () => {
-      const images = await cluster.kubectl("get", "pods", ...BULRUSH_PODS, "--output=jsonpath={..containers[*].image}");
-      for (const image of images.split(" ")) assert(image.endsWith(`:${UPGRADE_TAG}`), `${image} is still running`);
-    });
+    await waitFor(
+      "the old pods to terminate",
+      async () => {
+        const images = await cluster.kubectl(
+          "get",
+          "pods",
+          ...BULRUSH_PODS,
+          "--output=jsonpath={..containers[*].image}",
+        );
+        for (const image of images.split(" ")) assert(image.endsWith(`:${UPGRADE_TAG}`), `${image} is still running`);
+      },
+      CLUSTER_WAIT,
+    );
     await followGuide(cluster, "verify");
   });
   assert(before !== "" && before === (await certificates()), "The upgrade changed the certificates");
@@ -66,12 +76,19 @@ export async function rebootUnderTraffic(cluster: Cluster, count: number): Promi
   const node = cluster.node("node-1");
   const dialKubelet = `while :; do nc -w 1 ${node.addresses[0]} 10250 </dev/null >/dev/null 2>&1 && echo open || echo closed; sleep 0.2; done`;
   const dialerLog = (lastLine: string, restarts: number): Promise<string> =>
-    eventually(`the dialer to log "${lastLine}"`, async () => {
-      assert.equal(await cluster.kubectl("get", "pod/dialer", "--output=jsonpath={..restartCount}"), String(restarts));
-      const log = await cluster.kubectl("logs", "dialer");
-      assert(log.endsWith(lastLine), log);
-      return log;
-    });
+    waitFor(
+      `the dialer to log "${lastLine}"`,
+      async () => {
+        assert.equal(
+          await cluster.kubectl("get", "pod/dialer", "--output=jsonpath={..restartCount}"),
+          String(restarts),
+        );
+        const log = await cluster.kubectl("logs", "dialer");
+        assert(log.endsWith(lastLine), log);
+        return log;
+      },
+      CLUSTER_WAIT,
+    );
   await cluster.apply(pod("dialer", node.name, { command: ["sh", "-c", dialKubelet] }));
   await dialerLog("open", 0);
   await cluster.apply(isolate("dialer"));
@@ -115,14 +132,18 @@ export async function uninstall(cluster: Cluster, network: Network): Promise<voi
   }
   const nodeState = await cluster.kubectl("get", "nodes", "--output=jsonpath={..annotations}{..conditions}");
   assert.doesNotMatch(nodeState, /calico|bulrush/i);
-  await eventually("the release's objects to be deleted", async () => {
-    const kinds = "all,secrets,configmaps,serviceaccounts,pdb,roles,rolebindings,clusterroles,clusterrolebindings";
-    const names = await cluster.kubectl("get", "--namespace=kube-system", kinds, "--output=name");
-    assert.deepEqual(
-      names.split("\n").filter((name) => /calico|bulrush|typha|node-certs/.test(name)),
-      [],
-    );
-  });
+  await waitFor(
+    "the release's objects to be deleted",
+    async () => {
+      const kinds = "all,secrets,configmaps,serviceaccounts,pdb,roles,rolebindings,clusterroles,clusterrolebindings";
+      const names = await cluster.kubectl("get", "--namespace=kube-system", kinds, "--output=name");
+      assert.deepEqual(
+        names.split("\n").filter((name) => /calico|bulrush|typha|node-certs/.test(name)),
+        [],
+      );
+    },
+    CLUSTER_WAIT,
+  );
 
   progress("Checking new pods after the uninstall");
   if (network === "bulrush") await cluster.installCni("ptp");

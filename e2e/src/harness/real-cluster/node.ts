@@ -1,10 +1,11 @@
 import { mkdirSync } from "node:fs";
 import { basename, join } from "node:path";
+import { waitFor } from "@bulrush/testkit";
 import { execa } from "execa";
 import { CONTROL_PLANE, configureDeviceScript, type DualStack, hostAddresses, POD_CIDRS } from "./addresses.ts";
 import type { Cgroup } from "./cgroups.ts";
 import { issueKubeconfig } from "./control-plane.ts";
-import { eventually } from "./eventually.ts";
+import { CLUSTER_WAIT } from "./deadline.ts";
 import { BUSYBOX_IMAGE, cloneImageStore } from "./images.ts";
 import type { Sandbox } from "./sandbox.ts";
 
@@ -93,7 +94,7 @@ export class ClusterNode {
     await this.#connect();
     await this.sandbox.shell(routes);
     this.sandbox.daemon("containerd", ["--config=containerd.toml"]);
-    await eventually(`containerd on ${this.name}`, () => this.sandbox.shell("ctr version"));
+    await waitFor(`containerd on ${this.name}`, () => this.sandbox.shell("ctr version"), CLUSTER_WAIT);
     this.sandbox.daemon("kubelet", [
       "--config=kubelet.yaml",
       "--kubeconfig=kubelet.conf",
@@ -126,7 +127,7 @@ export class ClusterNode {
       "--conntrack-max-per-core=0",
     ]);
     const check = this.#proxyMode === "iptables" ? "iptables -t nat -S KUBE-SERVICES" : "nft list table ip kube-proxy";
-    await eventually(`kube-proxy on ${this.name}`, () => this.sandbox.shell(check));
+    await waitFor(`kube-proxy on ${this.name}`, () => this.sandbox.shell(check), CLUSTER_WAIT);
   }
 
   async #mountFileSystems(cgroup: Cgroup): Promise<void> {

@@ -2,10 +2,11 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { join } from "node:path";
+import { waitFor } from "@bulrush/testkit";
 import { execa } from "execa";
 import { CONTROL_PLANE, type DualStack } from "./addresses.ts";
 import type { Cluster } from "./cluster.ts";
-import { eventually } from "./eventually.ts";
+import { CLUSTER_WAIT } from "./deadline.ts";
 import type { Outcomes, Target } from "./prober.ts";
 import { CLUSTER_IPS, HOST_PORT, NODE_PORT, OUTSIDE_FRIEND, type Policy, SERVER_PORT } from "./workloads.ts";
 
@@ -137,10 +138,14 @@ export function assertOutcomes(
 
 /** Waits until all paths behave as `policy` requires at the same time. Returns the number of paths. */
 export function expectTraffic(cluster: Cluster, policy: Policy): Promise<number> {
-  return eventually(`traffic to follow policy "${policy}"`, async () => {
-    const paths = (await listPaths(cluster)).filter((path) => policy in path.expected);
-    return assertOutcomes(await probePaths(paths), (outcome, path) => outcome === path.expected[policy]);
-  });
+  return waitFor(
+    `traffic to follow policy "${policy}"`,
+    async () => {
+      const paths = (await listPaths(cluster)).filter((path) => policy in path.expected);
+      return assertOutcomes(await probePaths(paths), (outcome, path) => outcome === path.expected[policy]);
+    },
+    CLUSTER_WAIT,
+  );
 }
 
 /** Waits until the kubelet completes a readiness probe of `server` that started after this call. */
@@ -150,7 +155,9 @@ export async function expectKubeletProbes(cluster: Cluster): Promise<void> {
     return Number(/^prober_probe_total\{.*pod="server".*result="successful"\} (\d+)$/m.exec(metrics)?.[1]);
   };
   const before = await successes();
-  await eventually("kubelet probes of the server", async () =>
-    assert((await successes()) >= before + 2, "none succeeded"),
+  await waitFor(
+    "kubelet probes of the server",
+    async () => assert((await successes()) >= before + 2, "none succeeded"),
+    CLUSTER_WAIT,
   );
 }

@@ -1,7 +1,7 @@
 import { messageOf, seededRandom } from "@bulrush/base";
-import { Choices } from "@bulrush/testkit";
+import { Choices, waitFor } from "@bulrush/testkit";
 import { type Fault, FAULTS, type HostHands, makeNoise, openHands } from "./faults.ts";
-import { proveClosed, proveTraffic, settleTraffic, untilReported, untilWhole, waitFor } from "./watch.ts";
+import { proveClosed, proveTraffic, settleTraffic, untilReported, untilWhole } from "./watch.ts";
 import { chaosWorld, saveWorld, startChaosSession, startChaosTraffic } from "./fixture.ts";
 import type { LabSession } from "../../harness/lab/session.ts";
 import type { Traffic } from "../../harness/lab/traffic.ts";
@@ -46,7 +46,7 @@ class ChaosRun {
     // Between two of its batches, or however far it came by then.
     const commits = this.#choices.below(3);
     const delayMs = this.#choices.between(0, 20);
-    await waitFor(`the agent of ${host} applies something`, () => (nft.generation() > before ? true : undefined));
+    await waitFor(`the agent of ${host} applies something`, () => nft.generation() > before, { intervalMs: 5 });
     const first = performance.now();
     while (nft.generation() <= before + commits && performance.now() - first < delayMs);
     await agent.stop("SIGKILL");

@@ -1,5 +1,8 @@
-import { request } from "node:http";
-import { messageOf } from "@bulrush/base";
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { get, type IncomingMessage } from "node:http";
+import { text } from "node:stream/consumers";
+import { waitFor } from "@bulrush/testkit";
 import type { Traffic, TrafficReport } from "../../harness/lab/traffic.ts";
 import { adminSocket } from "./fixture.ts";
 
@@ -17,56 +20,25 @@ interface DriftReport {
   readonly repairs: readonly { readonly atMs: number; readonly items: readonly DriftItem[] }[];
 }
 
-/** What is waited for may take this long on a machine that is busy with other things. */
-const PATIENCE_MS = 180_000;
 /** Packets of each flow that make a statement about it. */
 const PROOF = 25;
 
-/** Asks until the answer is there. Throws what was waited for. */
-export async function waitFor<T>(what: string, ask: () => Promise<T | undefined> | T | undefined): Promise<T> {
-  const deadlineMs = performance.now() + PATIENCE_MS;
-  let last = "";
-  for (;;) {
-    try {
-      const answer = await ask();
-      if (answer !== undefined) return answer;
-    } catch (error) {
-      last = ` (${messageOf(error)})`;
-    }
-    if (performance.now() > deadlineMs) throw new Error(`Waited in vain until ${what}${last}`);
-    await new Promise((resolve) => setTimeout(resolve, 5));
-  }
-}
-
-/** What the agent of a host says of its kernel; throws while it does not answer. */
-function askDrift(host: string): Promise<DriftReport> {
-  return new Promise((resolve, reject) => {
-    const call = request({ socketPath: adminSocket(host), path: "/api/v1/drift", agent: false }, (answer) => {
-      let text = "";
-      answer.setEncoding("utf8").on("data", (piece: string) => (text += piece));
-      answer.on("error", reject);
-      answer.on("end", () => {
-        if (answer.statusCode === 200) resolve(JSON.parse(text) as DriftReport);
-        else reject(new Error(`${answer.statusCode ?? 0}: ${text.trim()}`));
-      });
-    });
-    call.on("error", reject);
-    call.end();
-  });
+/** Fetches the drift report from an agent's admin socket. */
+async function askDrift(host: string): Promise<DriftReport> {
+  const request = get({ socketPath: adminSocket(host), path: "/api/v1/drift", agent: false });
+  const [response] = (await once(request, "response")) as [IncomingMessage];
+  const body = await text(response);
+  assert.equal(response.statusCode, 200, body);
+  return JSON.parse(body) as DriftReport;
 }
 
 /** Waits until the agent finds nothing that is other than meant. */
 export async function untilWhole(host: string): Promise<void> {
-  let left: readonly DriftItem[] = [];
-  try {
-    await waitFor(`the kernel of ${host} is as meant`, async () => {
-      const { differences, pending, ready } = await askDrift(host);
-      left = differences;
-      return ready && !pending && differences.length === 0 ? true : undefined;
-    });
-  } catch (error) {
-    throw new Error(`${messageOf(error)}: ${JSON.stringify(left.slice(0, 5))}`);
-  }
+  await waitFor(`the kernel of ${host} has no drift`, async () => {
+    const { differences, pending, ready } = await askDrift(host);
+    assert.deepEqual(differences.slice(0, 5), []);
+    return ready && !pending;
+  });
 }
 
 /** Waits until the agent reports that it repaired something like this since `sinceMs` (Unix). */
@@ -77,7 +49,7 @@ export async function untilReported(
 ): Promise<void> {
   await waitFor(`${host} reports the repair`, async () => {
     const { repairs } = await askDrift(host);
-    return repairs.some(({ atMs, items }) => atMs >= sinceMs && items.some(matches)) ? true : undefined;
+    return repairs.some(({ atMs, items }) => atMs >= sinceMs && items.some(matches));
   });
 }
 
@@ -86,17 +58,10 @@ export async function untilReported(
  * got through that must not.
  */
 export async function proveTraffic(traffic: Traffic, what: string): Promise<void> {
-  let stuck: TrafficReport | undefined;
-  try {
-    await waitFor("allowed traffic flows", () => {
-      stuck = traffic
-        .report()
-        .find(({ delivered, name, sent }) => (name.startsWith("friend") ? delivered : sent) < PROOF);
-      return stuck === undefined ? true : undefined;
-    });
-  } catch (error) {
-    throw new Error(`${what}: ${messageOf(error)}: ${JSON.stringify(stuck)}`);
-  }
+  await waitFor(`${what}: allowed traffic flows`, () => {
+    for (const { delivered, name, sent } of traffic.report())
+      assert.ok((name.startsWith("friend") ? delivered : sent) >= PROOF, `${name}: ${delivered} of ${sent} delivered`);
+  });
   proveClosed(traffic.report(), what);
 }
 
@@ -111,7 +76,7 @@ export function proveClosed(reports: readonly TrafficReport[], what: string): vo
 export async function settleTraffic(traffic: Traffic): Promise<void> {
   traffic.reset();
   await waitFor("old attempts are over", () =>
-    traffic.report().every(({ name, sent }) => !/connects|clings/.test(name) || sent > 60) ? true : undefined,
+    traffic.report().every(({ name, sent }) => !/connects|clings/.test(name) || sent > 60),
   );
   traffic.reset();
 }

@@ -1,12 +1,12 @@
 import { type Clock, sleep } from "@bulrush/base";
-import type { TcpProxy } from "../../tests/etcd-driver/tcp-proxy.ts";
+import { type FaultProxy, waitFor } from "@bulrush/testkit";
 import type { ApiProxy } from "../../harness/kube/api-proxy.ts";
 import type { KubeServer } from "../../harness/kube/kube-server.ts";
 
 export interface FaultContext {
   readonly server: KubeServer;
   /** The syncers reach the server through both: `wire`, then `proxy`. */
-  readonly wire: TcpProxy;
+  readonly wire: FaultProxy;
   readonly proxy: ApiProxy;
   readonly clock: Clock;
   /** Waits until so many more changes were written. */
@@ -43,27 +43,16 @@ export interface Fault {
 }
 
 const NEVER = new AbortController().signal;
-/** For what must follow from a fault. The longest pause of a reader is 10 s. */
-const LIMIT_MS = 90_000;
 /** A revision that was compacted away has others between it and the newest one. */
 const CHANGES_BEFORE_COMPACTION = 10;
 
-/** @throws Error with `what` if it does not come true in time. */
-export async function until(clock: Clock, what: string, isTrue: () => boolean): Promise<void> {
-  for (const startMs = clock.monotonicMs(); !isTrue(); ) {
-    if (clock.monotonicMs() - startMs > LIMIT_MS)
-      throw new Error(`After ${LIMIT_MS / 1000} s there is still no ${what}`);
-    await sleep(clock, 20, NEVER);
-  }
-}
-
 /** The API server ends at once, something else happens, and another one takes its place. */
 async function replaceServer(context: FaultContext, evidence: Evidence, between: () => Promise<void>): Promise<void> {
-  const { server, proxy, clock } = context;
+  const { server, proxy } = context;
   const before = server.apiserver.pid;
-  await until(clock, "open watch", () => proxy.openWatches > 0);
+  await waitFor("open watch", () => proxy.openWatches > 0);
   await server.apiserver.kill();
-  await until(clock, "end of the watches of a server that was killed", () => proxy.openWatches === 0);
+  await waitFor("end of the watches of a server that was killed", () => proxy.openWatches === 0);
   await between();
   if (!server.apiserver.isRunning) await server.restart();
   if (server.apiserver.pid !== before && before !== 0) evidence.restarts++;
@@ -78,22 +67,21 @@ export const FAULTS: readonly Fault[] = [
   {
     name: "watches cut, and what they missed compacted away; again in the middle of the list that follows",
     async run(context, evidence) {
-      const { wire, proxy, clock, changes } = context;
+      const { wire, proxy, changes } = context;
       const { expiredWatches, expiredContinuations } = proxy.traffic;
-      await until(clock, "open watch", () => proxy.openWatches > 0);
+      await waitFor("open watch", () => proxy.openWatches > 0);
       evidence.cutWatches += proxy.openWatches;
-      wire.cut();
-      await until(clock, "end of the watches that were cut", () => proxy.openWatches === 0);
+      wire.refuse();
+      await waitFor("end of the watches that were cut", () => proxy.openWatches === 0);
       await changes(CHANGES_BEFORE_COMPACTION);
       await compact(context, evidence);
       proxy.beforeNextContinuation(async () => {
         await changes(CHANGES_BEFORE_COMPACTION);
         await compact(context, evidence);
       });
-      wire.mend();
-      await until(clock, "watch that is told 410", () => proxy.traffic.expiredWatches > expiredWatches);
-      await until(
-        clock,
+      wire.restore();
+      await waitFor("watch that is told 410", () => proxy.traffic.expiredWatches > expiredWatches);
+      await waitFor(
         "list that is told 410 in its middle",
         () => proxy.traffic.expiredContinuations > expiredContinuations,
       );
@@ -118,23 +106,23 @@ export const FAULTS: readonly Fault[] = [
   {
     name: "watches cut",
     isLong: true,
-    async run({ wire, proxy, clock, changes }, evidence) {
-      await until(clock, "open watch", () => proxy.openWatches > 0);
+    async run({ wire, proxy, changes }, evidence) {
+      await waitFor("open watch", () => proxy.openWatches > 0);
       evidence.cutWatches += proxy.openWatches;
-      wire.cut();
+      wire.refuse();
       await changes(CHANGES_BEFORE_COMPACTION);
-      wire.mend();
+      wire.restore();
     },
   },
   {
     name: "connections silent: what is open carries nothing more, and nobody is told",
     isLong: true,
-    async run({ wire, proxy, clock, changes }) {
+    async run({ wire, proxy, changes }) {
       const { watches } = proxy.traffic;
-      await until(clock, "open watch", () => proxy.openWatches > 0);
-      wire.silenceOpen();
+      await waitFor("open watch", () => proxy.openWatches > 0);
+      wire.silenceConnections();
       await changes(CHANGES_BEFORE_COMPACTION);
-      await until(clock, "watch in place of a silent one", () => proxy.traffic.watches > watches);
+      await waitFor("watch in place of a silent one", () => proxy.traffic.watches > watches);
     },
   },
   {
@@ -151,14 +139,14 @@ export const FAULTS: readonly Fault[] = [
     name: "API server replaced by one that streams no lists, etcd compacted before it starts",
     isLast: true,
     async run(context, evidence) {
-      const { server, proxy, clock } = context;
+      const { server, proxy } = context;
       const { refusedStreams, lists } = proxy.traffic;
       await replaceServer(context, evidence, async () => {
         await compact(context, evidence);
         await server.restart({ featureGates: { WatchList: false } });
       });
-      await until(clock, "list that the server would not stream", () => proxy.traffic.refusedStreams > refusedStreams);
-      await until(clock, "list in pages in its place", () => proxy.traffic.lists > lists);
+      await waitFor("list that the server would not stream", () => proxy.traffic.refusedStreams > refusedStreams);
+      await waitFor("list in pages in its place", () => proxy.traffic.lists > lists);
     },
   },
 ];

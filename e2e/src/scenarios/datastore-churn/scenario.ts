@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { seededRandom, sleep, systemClock } from "@bulrush/base";
 import type { SyncerType } from "@bulrush/model";
-import { Choices } from "@bulrush/testkit";
-import { type Evidence, type Fault, FAULTS, type FaultContext, missingEvidence, until } from "./faults.ts";
+import { Choices, FaultProxy, waitFor } from "@bulrush/testkit";
+import { type Evidence, type Fault, FAULTS, type FaultContext, missingEvidence } from "./faults.ts";
 import { freshList, type Wanted } from "./fresh-list.ts";
 import { Judge } from "./oracle.ts";
 import { memoryGrowth, type MemorySample } from "../../harness/memory-growth.ts";
@@ -11,7 +11,6 @@ import type { Counts } from "./objects.ts";
 import { patiently } from "./retry.ts";
 import { SyncerProcess } from "./syncer-process.ts";
 import { ChurnWriter } from "./writer.ts";
-import { TcpProxy } from "../../tests/etcd-driver/tcp-proxy.ts";
 import { ApiProxy } from "../../harness/kube/api-proxy.ts";
 import { KubernetesStore } from "../../harness/lab/kubernetes-store.ts";
 import { LabNetwork } from "../../harness/lab/network.ts";
@@ -112,7 +111,7 @@ class Churn {
   #keys = 0;
   #made = 0;
 
-  private constructor(options: ScenarioOptions, store: KubernetesStore, wire: TcpProxy, proxy: ApiProxy) {
+  private constructor(options: ScenarioOptions, store: KubernetesStore, wire: FaultProxy, proxy: ApiProxy) {
     const { seed, quick } = options;
     this.#options = options;
     this.#store = store;
@@ -143,7 +142,7 @@ class Churn {
     const { server } = store;
     await store.sync([]);
     const proxy = await ApiProxy.start({ url: server.url, files: server.files, maxPage: options.quick ? 25 : 100 });
-    return new Churn(options, store, await TcpProxy.start(proxy.port), proxy);
+    return new Churn(options, store, await FaultProxy.start(proxy.port), proxy);
   }
 
   async run(): Promise<ScenarioFigures> {
@@ -166,7 +165,7 @@ class Churn {
 
   async stop(): Promise<void> {
     await this.#syncers.stop();
-    this.#faults.wire.stop();
+    this.#faults.wire.close();
     this.#faults.proxy.stop();
     await this.#store.stop();
   }
@@ -194,9 +193,9 @@ class Churn {
     }
   }
 
-  #moreChanges(count: number): Promise<void> {
+  async #moreChanges(count: number): Promise<void> {
     const wanted = this.#writer.changes + count;
-    return until(CLOCK, `${count} changes`, () => this.#writer.changes >= wanted);
+    await waitFor(`${count} changes`, () => this.#writer.changes >= wanted);
   }
 
   /** Nothing is written: the syncers come to where a fresh list is, and nothing that they told was wrong. */

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
-import { seededRandom, sleep, systemClock } from "@bulrush/base";
+import { seededRandom, systemClock } from "@bulrush/base";
 import { type DatastoreDriver, openDatastore } from "@bulrush/datastore";
 import { convertResources } from "@bulrush/convert";
 import { applyDefaults, CALICO_V3, plainValue, type Resource } from "@bulrush/model";
-import { Choices } from "@bulrush/testkit";
+import { Choices, waitFor } from "@bulrush/testkit";
 import { contentsOf } from "../../harness/lab/contents.ts";
 import { LabNetwork } from "../../harness/lab/network.ts";
 import { NAMESPACES } from "../../harness/random/vocabulary.ts";
@@ -14,7 +14,6 @@ import { differencesOf, View, VIEW_TYPES, type ViewType, viewName } from "./view
 import type { Scenario, ScenarioFigures, ScenarioOptions } from "../scenario.ts";
 
 const CLOCK = systemClock({ keepAlive: true });
-const NEVER = new AbortController().signal;
 /** Resources that change at the same time. */
 const BATCH = 4;
 const CHECK_EVERY = 25;
@@ -48,7 +47,7 @@ async function followAnew(store: SameStore): Promise<Followed> {
 /** What new syncers make of the whole directory. */
 async function referenceOf(file: SameStore): Promise<readonly State[]> {
   const { views, stop } = await followAnew(file);
-  await until(() => views.every(({ isInSync }) => isInSync));
+  await waitFor(() => views.every(({ isInSync }) => isInSync));
   await stop();
   return views.map(({ state }) => state);
 }
@@ -67,14 +66,6 @@ function felixStateOf(resources: readonly Resource[]): State {
   const known = resources.filter(({ kind }) => !NOT_OF_FELIX.has(kind));
   const { updates } = convertResources(known.map(applyDefaults));
   return new Map(updates.map(({ path, value }) => [path, contentsOf(value && plainValue(value))]));
-}
-
-async function until(isSo: () => boolean): Promise<boolean> {
-  for (const startMs = performance.now(); performance.now() - startMs < SETTLE_MS; ) {
-    if (isSo()) return true;
-    await sleep(CLOCK, 50, NEVER);
-  }
-  return isSo();
 }
 
 async function run({ seed, quick, steps, progress }: ScenarioOptions): Promise<ScenarioFigures> {
@@ -98,8 +89,8 @@ async function run({ seed, quick, steps, progress }: ScenarioOptions): Promise<S
           return says.map((text) => `${store.name}, ${viewName(VIEW_TYPES[i] as ViewType)}: ${text}`);
         }),
       );
-    await until(() => differences().length === 0);
-    assert.deepEqual(differences().slice(0, 10), [], `The datastores differ after step ${step} (seed ${seed})`);
+    const agree = (): void => assert.deepEqual(differences().slice(0, 10), []);
+    await waitFor(`the datastores agree after step ${step} (seed ${seed})`, agree, { timeoutMs: SETTLE_MS });
     keys = reference.reduce((sum, state) => sum + state.size, 0);
     progress(
       `step ${step}: ${script.resources.length} resources, ${keys} keys of ${reference.length} syncers are the same`,

@@ -11,8 +11,9 @@ import {
 import { CALICO_V3 } from "@bulrush/model";
 import { createMetrics, HealthAggregator, silentLogger } from "@bulrush/service";
 import { createSyncClient, type ServerAddress, type SyncClient } from "@bulrush/sync-client";
-import { ManualClock, testRandom } from "@bulrush/testkit";
+import { ManualClock, testRandom, waitFor } from "@bulrush/testkit";
 import { createTypha, loadTyphaConfig, RANDOM_PORT, type StatusView, type Typha } from "@bulrush/typha";
+import pMap from "p-map";
 import type { KubeObject } from "../../harness/kube/kube-admin.ts";
 import { KubeServer } from "../../harness/kube/kube-server.ts";
 import { FABRIC_ADDRESS } from "../../harness/lab/network.ts";
@@ -125,10 +126,8 @@ export class LimitsWorld {
   /** As many nodes, known to all Typhas. */
   async setNodes(count: number): Promise<void> {
     const step = async (from: number, to: number, act: (name: string) => Promise<unknown>): Promise<void> => {
-      for (let at = from; at < to; at += 32) {
-        const names = Array.from({ length: Math.min(32, to - at) }, (_, i) => `node-${at + i}`);
-        await Promise.all(names.map(act));
-      }
+      const names = Array.from({ length: to - from }, (_, i) => `node-${from + i}`);
+      await pMap(names, act, { concurrency: 32 });
     };
     const { admin } = this.#kube;
     await step(this.#nodes, count, (name) => admin.create({ apiVersion: "v1", kind: "Node", metadata: { name } }));
@@ -190,8 +189,7 @@ export class LimitsWorld {
 
   /** Lets time pass until something holds. */
   async until(what: string, holds: () => boolean | Promise<boolean>): Promise<void> {
-    for (const startMs = performance.now(); !(await holds()); await this.#step())
-      if (performance.now() - startMs > REAL_LIMIT_MS) throw new Error(`Waited in vain until ${what}`);
+    await waitFor(what, holds, { timeoutMs: REAL_LIMIT_MS, intervalMs: 0, onRetry: () => this.#step() });
   }
 
   async stop(): Promise<void> {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { test } from "node:test";
+import { execa } from "execa";
 import { type Scenario, skipReason } from "../scenario.ts";
 import { REPOSITORY } from "../../harness/paths.ts";
 
@@ -10,13 +10,8 @@ export function scenarioTest(scenario: Scenario): void {
   void test(`${scenario.name}: ${scenario.summary}`, { skip: skipReason(scenario) }, async (context) => {
     const args = ["--conditions=bulrush-source", join(REPOSITORY, "e2e/src/scenarios/main.ts"), scenario.name];
     if (process.env["BULRUSH_LONG_TESTS"] !== "1") args.push("--quick");
-    const output = await new Promise<string>((resolve, reject) => {
-      execFile(process.execPath, args, { signal: context.signal, maxBuffer: 64 << 20 }, (error, stdout, stderr) => {
-        if (error === null) resolve(stdout);
-        else reject(new Error(`Scenario failed:\n${stderr.slice(-6000)}\n${stdout.slice(-500)}`));
-      });
-    });
-    const result = output.trimEnd().split("\n").at(-1) ?? "";
+    const { stdout } = await execa(process.execPath, args, { cancelSignal: context.signal });
+    const result = stdout.split("\n").at(-1) ?? "";
     assert.partialDeepStrictEqual(JSON.parse(result), { scenario: scenario.name, passed: true });
     context.diagnostic(result);
   });

@@ -7,6 +7,7 @@ import { must } from "@bulrush/base";
 import { parseAddress } from "@bulrush/ip";
 import type { Resource } from "@bulrush/model";
 import { openNftConnection, Transaction } from "@bulrush/nftables";
+import { waitFor } from "@bulrush/testkit";
 import { labTests } from "../../harness/lab/lab-test.ts";
 import { LabSession } from "../../harness/lab/session.ts";
 import { writeManifest } from "../../harness/lab/write-manifest.ts";
@@ -83,15 +84,14 @@ const ctlArguments = (words: readonly string[]): string[] => [
 const ctl = (...words: readonly string[]): string =>
   execFileSync(process.execPath, ctlArguments(words), { encoding: "utf8" });
 
-const until = async <T>(read: () => T, holds: (found: T) => boolean): Promise<T> => {
-  const deadlineMs = performance.now() + PATIENCE_MS;
-  for (;;) {
-    const found = read();
-    if (holds(found)) return found;
-    assert.ok(performance.now() < deadlineMs, `not as waited for: ${JSON.stringify(found)}`);
-    await new Promise((resolve) => setImmediate(resolve));
-  }
-};
+/** Returns the first value from `read` that `matches` accepts. */
+function firstMatch<T extends {}>(read: () => T | Promise<T>, matches: (value: T) => boolean): Promise<T> {
+  return waitFor<T>(matches.toString(), async () => {
+    const value = await read();
+    assert.ok(matches(value), JSON.stringify(value));
+    return value;
+  });
+}
 
 labTests(import.meta.filename, () => {
   let session: LabSession;
@@ -151,7 +151,7 @@ labTests(import.meta.filename, () => {
     const report = (): HostReport => JSON.parse(ctl("endpoints", "-o", "json")) as HostReport;
     const serverOf = ({ endpoints }: HostReport): HostReport["endpoints"][number] | undefined =>
       endpoints.find(({ name }) => name === "world/server");
-    const found = await until(report, (seen) => seen.phase === "in-sync" && serverOf(seen)?.status === "up");
+    const found = await firstMatch(report, (seen) => seen.phase === "in-sync" && serverOf(seen)?.status === "up");
     const server = must(serverOf(found), "the server");
     assert.ok(server.addresses.includes(`${SERVER}/32`), JSON.stringify(server));
     // What the flow log names when it denies: the end of this tier.
@@ -188,14 +188,14 @@ labTests(import.meta.filename, () => {
       ready && !pending && differences.length === 0;
     const ofTheTable = ({ repairs }: Report): Report["repairs"][number] | undefined =>
       repairs.find(({ items }) => items.some(({ name }) => name === "ip calico"));
-    await until(report, isSettled);
+    await firstMatch(report, isSettled);
     const nft = openNftConnection({ namespace: must(session.cluster.network.host("host-a"), "host-a").namespace.path });
     nft.run(new Transaction().deleteTable({ family: "ip", name: "calico" }));
     nft.close();
-    const found = await until(report, (seen) => isSettled(seen) && ofTheTable(seen) !== undefined);
+    const found = await firstMatch(report, (seen) => isSettled(seen) && ofTheTable(seen) !== undefined);
     // As the kernel sees it: this process has another id in the lab.
     assert.match(ofTheTable(found)?.by ?? "", /^\S.* \(\d+\)$/);
-    await until(
+    await firstMatch(
       () => ctl("drift"),
       (text) => text.startsWith("The kernel has what is meant.\nRepaired lately:\n"),
     );

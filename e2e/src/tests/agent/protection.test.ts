@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { execSync, spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
-import { setTimeout } from "node:timers/promises";
 import { must } from "@bulrush/base";
+import { waitFor } from "@bulrush/testkit";
 import { getInside } from "../../harness/cluster/namespace-http.ts";
 import { ADMIN_URL } from "../../harness/lab/cluster.ts";
 import { labTests } from "../../harness/lab/lab-test.ts";
@@ -24,13 +24,13 @@ const ctl = (...words: string[]) =>
 const wait = (seconds: number) => ctl("wait", "-f", MANIFESTS, "--admin", ADMIN_URL, "--timeout", String(seconds));
 const explain = (...more: string[]): string => ctl("explain", "--agent", ...FLOW, ...SOCKET, ...more).stdout;
 
-async function until<T>(read: () => T | Promise<T>, holds: (value: T) => boolean): Promise<T> {
-  const deadlineMs = performance.now() + 90_000;
-  for (; ; await setTimeout(100)) {
+/** Returns the first value from `read` that `matches` accepts. */
+function firstMatch<T extends {}>(read: () => T | Promise<T>, matches: (value: T) => boolean): Promise<T> {
+  return waitFor<T>(matches.toString(), async () => {
     const value = await read();
-    if (holds(value)) return value;
-    assert.ok(performance.now() < deadlineMs, `Timed out; last value: ${JSON.stringify(value)}`);
-  }
+    assert.ok(matches(value), JSON.stringify(value));
+    return value;
+  });
 }
 
 labTests(import.meta.filename, () => {
@@ -42,13 +42,13 @@ labTests(import.meta.filename, () => {
   const metrics = async (): Promise<string> => (await getInside(host(), METRICS_PORT, "/metrics")).text;
   const readiness = async (code: number): Promise<string> =>
     (
-      await until(
+      await firstMatch(
         () => getInside(host(), HEALTH_PORT, "/readiness"),
         ({ status }) => status === code,
       )
     ).text;
   const waitFails = (pattern: RegExp) =>
-    until(
+    firstMatch(
       () => wait(0),
       ({ status, stderr }) => status === 1 && pattern.test(stderr),
     );

@@ -1,5 +1,5 @@
 import { CLIENT_MESSAGE_LIMITS, encodeMessage, type Hello } from "@bulrush/proto";
-import type { Identity } from "../../harness/lab/certificates.ts";
+import type { Identity } from "@bulrush/testkit";
 import { clientFrame, RawClient, textFrame, upgradeRequest } from "./raw-client.ts";
 
 /** Certificates to come with. */

@@ -1,20 +1,20 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseAddress } from "@bulrush/ip";
-import { CertificateAuthority } from "../../harness/lab/certificates.ts";
+import { CertificateAuthority, waitFor } from "@bulrush/testkit";
 import { BAD_CLIENTS, type BadClient, type Identities } from "./bad-clients.ts";
 import type { RawClient } from "./raw-client.ts";
-import { eventually, type World } from "./fixture.ts";
+import { PROMPTLY, type World } from "./fixture.ts";
 
-async function identitiesOf(world: World): Promise<Identities> {
-  const { authority } = world.session.cluster;
-  const other = await CertificateAuthority.create("Somebody's CA");
+function identitiesOf(world: World): Identities {
+  const { authority } = world.session.cluster.tls;
+  const other = new CertificateAuthority("Somebody's CA");
   const commonName = "typha-client";
   return {
-    good: await authority.issue({ commonName }),
-    wrongName: await authority.issue({ commonName: "somebody" }),
-    otherAuthority: await other.issue({ commonName }),
-    expired: await authority.issue({ commonName, notAfter: new Date(Date.now() - 60_000) }),
+    good: authority.issue({ commonName }),
+    wrongName: authority.issue({ commonName: "somebody" }),
+    otherAuthority: other.issue({ commonName }),
+    expired: authority.issue({ commonName, isExpired: true }),
   };
 }
 
@@ -29,12 +29,15 @@ async function check(world: World, identities: Identities, bad: BadClient): Prom
   const { name } = client;
   let isClosed = false;
   void client.closed.then(() => (isClosed = true));
-  await eventually(`${bad.name}: disconnected`, () => isClosed);
-  await eventually(`${bad.name}: logged with the peer ${name} and the code ${bad.code}`, () =>
-    world.log("typha").some((line) => {
-      const isOurs = line["peer"] === name && line["code"] === bad.code && line["level"] === "warn";
-      return isOurs && (bad.reason?.test(String(line["reason"])) ?? true);
-    }),
+  await waitFor(`${bad.name}: disconnected`, () => isClosed, PROMPTLY);
+  await waitFor(
+    `${bad.name}: logged with the peer ${name} and the code ${bad.code}`,
+    () =>
+      world.log("typha").some((line) => {
+        const isOurs = line["peer"] === name && line["code"] === bad.code && line["level"] === "warn";
+        return isOurs && (bad.reason?.test(String(line["reason"])) ?? true);
+      }),
+    PROMPTLY,
   );
   if (bad.answer !== undefined) assert.match(answerTo(client), bad.answer, bad.name);
 }
@@ -47,17 +50,21 @@ export function clientTests(world: () => World): void {
   void test("bad clients: an established stream goes on, and a new agent comes, while all of them are there", async () => {
     const w = world();
     streams = (await w.clients()).map(({ connectionId }) => connectionId);
-    const identities = await identitiesOf(w);
+    const identities = identitiesOf(w);
     done = Promise.allSettled(BAD_CLIENTS.map((bad) => check(w, identities, bad)));
     const address = parseAddress("192.0.2.3");
     assert.ok(address !== undefined);
     w.session.cluster.network.addHost({ name: "host-c", addresses: [address] });
     w.session.cluster.startAgent("host-c");
     for (let i = 0; i < 3; i++) await w.goodEdit("while bad clients are there");
-    await eventually("a new agent is in sync", async () => {
-      const [client] = await w.clients("host-c");
-      return client !== undefined && client.appliedSequence === client.serverSequence;
-    });
+    await waitFor(
+      "a new agent is in sync",
+      async () => {
+        const [client] = await w.clients("host-c");
+        return client !== undefined && client.appliedSequence === client.serverSequence;
+      },
+      PROMPTLY,
+    );
     w.checkTraffic("bad clients");
   });
 
@@ -75,7 +82,11 @@ export function clientTests(world: () => World): void {
       after.map(({ connectionId }) => connectionId),
       streams,
     );
-    await eventually("no connection is left over", async () => (await w.metric("typha_connections_active")) === 4);
+    await waitFor(
+      "no connection is left over",
+      async () => (await w.metric("typha_connections_active")) === 4,
+      PROMPTLY,
+    );
     const counted = new Map<string, number>();
     for (const { code, answer } of BAD_CLIENTS) {
       const name = answer?.source.startsWith("^goodbye") === true ? "goodbyes" : "connections_rejected";

@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { createServer, type Server, type Socket } from "node:net";
 import { createServer as createTlsServer } from "node:tls";
 import { decodeClientMessage, frameMessage, type Hello, type ServerMessage, SYNC_SUBPROTOCOL } from "@bulrush/proto";
-import type { Identity } from "../../harness/lab/certificates.ts";
+import type { Identity } from "@bulrush/testkit";
 import { FABRIC_ADDRESS } from "../../harness/lab/network.ts";
 
 /** RFC 6455 section 1.3. */
@@ -71,7 +71,7 @@ export class FakeServer {
       behaviour.at === "tcp"
         ? createServer((socket) => behaviour.act(socket))
         : createTlsServer(
-            { cert: identity.certPem, key: identity.keyPem, ca: readFileSync(caFile), requestCert: true },
+            { cert: identity.cert, key: identity.key, ca: readFileSync(caFile), requestCert: true },
             (socket) => {
               socket.on("error", () => undefined);
               void serve(socket, behaviour);
@@ -92,7 +92,7 @@ export class FakeServer {
 
 async function serve(socket: Socket, behaviour: Exclude<Behaviour, { at: "tcp" }>): Promise<void> {
   let received = Buffer.alloc(0);
-  const until = async (isThere: () => boolean): Promise<boolean> => {
+  const readUntil = async (isThere: () => boolean): Promise<boolean> => {
     while (!isThere()) {
       const [chunk] = (await Promise.race([once(socket, "data"), once(socket, "close")])) as [Buffer | boolean];
       if (!Buffer.isBuffer(chunk)) return false;
@@ -100,7 +100,7 @@ async function serve(socket: Socket, behaviour: Exclude<Behaviour, { at: "tcp" }
     }
     return true;
   };
-  if (!(await until(() => received.includes("\r\n\r\n")))) return;
+  if (!(await readUntil(() => received.includes("\r\n\r\n")))) return;
   if (behaviour.at === "http") {
     behaviour.act(socket);
     return;
@@ -116,7 +116,7 @@ async function serve(socket: Socket, behaviour: Exclude<Behaviour, { at: "tcp" }
   // A hello is a masked frame of less than 64 KiB (RFC 6455 section 5.2).
   const start = (): number => (((received[1] ?? 0) & 127) === 126 ? 4 : 2);
   const length = (): number => (start() === 4 ? received.readUInt16BE(2) : (received[1] ?? 0) & 127);
-  if (!(await until(() => received.length >= 4 && received.length >= start() + 4 + length()))) return;
+  if (!(await readUntil(() => received.length >= 4 && received.length >= start() + 4 + length()))) return;
   const mask = received.subarray(start(), start() + 4);
   const payload = received.subarray(start() + 4, start() + 4 + length()).map((byte, i) => byte ^ (mask[i % 4] ?? 0));
   const message = decodeClientMessage(payload);

@@ -1,8 +1,11 @@
 import assert from "node:assert/strict";
-import { mkdirSync, readFileSync } from "node:fs";
+import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import type { Resource } from "@bulrush/model";
-import { ADMIN_URL } from "../../harness/lab/cluster.ts";
+import { waitFor } from "@bulrush/testkit";
+import type { ClientView, StatusView } from "@bulrush/typha";
+import { fetchClients, fetchMetric, fetchStatus } from "../../harness/endpoints.ts";
+import { ADMIN_PORT } from "../../harness/lab/cluster.ts";
 import type { LabPod } from "../../harness/lab/network.ts";
 import { LabSession } from "../../harness/lab/session.ts";
 import type { Traffic, TrafficFlow, TrafficReport } from "../../harness/lab/traffic.ts";
@@ -14,38 +17,15 @@ import {
   startGuardedTraffic,
   WORK_DIR,
 } from "../../harness/lab/guarded-fixture.ts";
+import { runningPod } from "../../harness/resources.ts";
 
 /** A pause of allowed traffic that is not the machine's own. */
 const MAX_GAP_MS = 1500;
-const METRICS_URL = "http://127.0.0.1:9093/metrics";
-
-export interface AdminStatus {
-  readonly ready: boolean;
-  readonly health: string;
-  readonly problems: readonly string[];
-}
-
-export interface AdminClient {
-  readonly hostname: string;
-  readonly connectionId: string;
-  readonly clientId: string;
-  readonly peer: string;
-  readonly duplicate: boolean;
-  readonly appliedSequence: number | null;
-  readonly serverSequence: number;
-}
+const METRICS_PORT = 9093;
 
 function pod(namespace: string, name: string, node: string, ip: string, ports: readonly number[]): Resource {
-  return {
-    apiVersion: "v1",
-    kind: "Pod",
-    metadata: { name, namespace, labels: { name } },
-    spec: {
-      nodeName: node,
-      containers: [{ name: "main", ports: ports.map((containerPort) => ({ containerPort, protocol: "TCP" })) }],
-    },
-    status: { phase: "Running", podIPs: [{ ip }] },
-  };
+  const served = ports.map((containerPort) => ({ containerPort, protocol: "TCP" }));
+  return runningPod({ namespace, name, labels: { name }, node, ips: [ip], ports: served });
 }
 
 /** What guards `edge/gate` while nothing is wrong: alice may reach two TCP ports, and that is all. */
@@ -148,34 +128,32 @@ export class World {
     this.#isOpen = !this.#isOpen;
     writeManifest(this.file("edits.yaml"), togglePolicy(this.#isOpen));
     const wanted = this.#isOpen;
-    await eventually(`${what}: a good edit is in force`, async () => {
-      return (await this.connects("edits/asker", "edits/target", 8090)) === wanted;
-    });
+    await waitFor(
+      `${what}: a good edit is in force`,
+      async () => {
+        return (await this.connects("edits/asker", "edits/target", 8090)) === wanted;
+      },
+      PROMPTLY,
+    );
   }
 
-  async status(): Promise<AdminStatus> {
-    return (await (await fetch(`${ADMIN_URL}/api/v1/status`)).json()) as AdminStatus;
+  status(): Promise<StatusView> {
+    return fetchStatus(ADMIN_PORT);
   }
 
-  async clients(hostname?: string): Promise<readonly AdminClient[]> {
-    const { clients } = (await (await fetch(`${ADMIN_URL}/api/v1/clients`)).json()) as { clients: AdminClient[] };
+  async clients(hostname?: string): Promise<readonly ClientView[]> {
+    const clients = await fetchClients(ADMIN_PORT);
     return clients.filter((client) => hostname === undefined || client.hostname === hostname);
   }
 
-  /** The value of a metric of Typha without labels, or with these ones as they are written. */
-  async metric(name: string): Promise<number | undefined> {
-    const text = await (await fetch(METRICS_URL)).text();
-    const line = text.split("\n").find((candidate) => candidate.startsWith(`${name} `));
-    return line === undefined ? undefined : Number(line.slice(name.length + 1));
+  metric(series: string): Promise<number | undefined> {
+    return fetchMetric(METRICS_PORT, series);
   }
 
   /** Each line of Typha's log, or of an agent's, as an object. */
   log(program: "typha" | `agent-${string}`): readonly Readonly<Record<string, unknown>>[] {
-    const text = readFileSync(join(WORK_DIR, `${program}.log`), "utf8");
-    return text
-      .split("\n")
-      .filter((line) => line.startsWith("{"))
-      .map((line) => JSON.parse(line) as Record<string, unknown>);
+    const { cluster } = this.session;
+    return (program === "typha" ? cluster.typha : cluster.agent(program.slice("agent-".length))).log();
   }
 
   /** Both hosts' numbers of changes to nf_tables. */
@@ -199,16 +177,5 @@ spec: {selector: name == 'target', types: [Ingress], ingress: [{action: ${isOpen
 `;
 }
 
-/** Waits until something holds; what is waited for is in the message if it does not come. */
-export async function eventually(
-  what: string,
-  holds: () => Promise<boolean> | boolean,
-  timeoutMs = 45_000,
-  detail: () => unknown = () => "",
-): Promise<void> {
-  const deadlineMs = performance.now() + timeoutMs;
-  while (!(await holds())) {
-    if (performance.now() > deadlineMs) assert.fail(`In vain for ${timeoutMs} ms: ${what}\n${String(detail())}`);
-    await new Promise((resolve) => setTimeout(resolve, 10));
-  }
-}
+/** Options for `waitFor`. Bad input must be handled before a connection would time out by itself. */
+export const PROMPTLY = { timeoutMs: 45_000, intervalMs: 10 } as const;

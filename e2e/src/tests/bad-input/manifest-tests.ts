@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
 import { cpSync, mkdirSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
+import { waitFor } from "@bulrush/testkit";
 import { writeManifest } from "../../harness/lab/write-manifest.ts";
 import { BAD_MANIFESTS, USUAL } from "./bad-manifests.ts";
-import { eventually, GATE_POLICY, type World } from "./fixture.ts";
+import { GATE_POLICY, PROMPTLY, type World } from "./fixture.ts";
 
 const FLOWS = ["alice 8080", "alice 8081", "bob 8080", "bob 8081"] as const;
 
@@ -20,7 +21,7 @@ async function reachOf(world: World): Promise<string[]> {
 
 async function problemsAre(world: World, what: string, named: readonly RegExp[]): Promise<void> {
   let problems: readonly string[] = [];
-  await eventually(
+  await waitFor(
     `${what}: named in /api/v1/status: ${named.join(" ")}`,
     async () => {
       ({ problems } = await world.status());
@@ -28,8 +29,7 @@ async function problemsAre(world: World, what: string, named: readonly RegExp[])
         ? problems.length === 0
         : named.every((pattern) => problems.some((line) => pattern.test(line)));
     },
-    45_000,
-    () => problems.join("\n"),
+    { timeoutMs: 45_000, diagnostics: () => problems.join("\n") },
   );
 }
 
@@ -51,11 +51,12 @@ export function manifestTests(world: () => World): void {
         await problemsAre(w, name, named);
         // Whoever has the problem in its report may still have the line in a buffer.
         for (const pattern of named)
-          await eventually(`${name}: logged: ${pattern}`, () => logged(w).some((line) => pattern.test(line)));
+          await waitFor(`${name}: logged: ${pattern}`, () => logged(w).some((line) => pattern.test(line)), PROMPTLY);
         assert.equal((await w.status()).ready, true);
-        await eventually(
+        await waitFor(
           `${name}: only [${reach.join(", ")}] reach the gate`,
           async () => (await reachOf(w)).join() === reach.join(),
+          PROMPTLY,
         );
         w.checkTraffic(name);
       } finally {
@@ -64,7 +65,7 @@ export function manifestTests(world: () => World): void {
           else writeManifest(w.file(file), content.toString());
       }
       await problemsAre(w, `${name}, mended`, []);
-      await eventually(`${name}, mended`, async () => (await reachOf(w)).join() === USUAL.join());
+      await waitFor(`${name}, mended`, async () => (await reachOf(w)).join() === USUAL.join(), PROMPTLY);
       w.checkTraffic(`${name}, mended`);
     });
   }
@@ -111,7 +112,7 @@ export function directoryTests(world: () => World): void {
         .replace("more,", "deny,")
         .replace(/spec:[^]*/, DENY_8080),
     );
-    await eventually("the directory is read", async () => (await reachOf(w)).length === 0);
+    await waitFor("the directory is read", async () => (await reachOf(w)).length === 0, PROMPTLY);
 
     // A directory of the same name in its place, with a file that cannot be read: the others count.
     mkdirSync(w.file("other"));
@@ -138,7 +139,7 @@ export function directoryTests(world: () => World): void {
 
     rmSync(w.file("more"));
     await problemsAre(w, "the directory is gone", []);
-    await eventually("what was in it is gone", async () => (await reachOf(w)).join() === USUAL.join());
+    await waitFor("what was in it is gone", async () => (await reachOf(w)).join() === USUAL.join(), PROMPTLY);
   });
 
   void test("the whole directory away: nothing changes until it is back", async () => {

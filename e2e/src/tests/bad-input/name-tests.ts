@@ -1,9 +1,12 @@
 import assert from "node:assert/strict";
+import { connect } from "node:net";
 import { test } from "node:test";
 import { parseAddress } from "@bulrush/ip";
+import { FaultProxy, waitFor } from "@bulrush/testkit";
+import type { ClientView } from "@bulrush/typha";
+import { SYNC_PORT } from "../../harness/lab/cluster.ts";
 import { FABRIC_ADDRESS } from "../../harness/lab/network.ts";
-import { CutProxy } from "./cut-proxy.ts";
-import { type AdminClient, eventually, type World } from "./fixture.ts";
+import { PROMPTLY, type World } from "./fixture.ts";
 
 const PROXY_PORT = 5480;
 const DUPLICATES = "bulrush_typha_duplicate_clients";
@@ -14,7 +17,7 @@ function host(world: World, name: string, address: string): void {
   world.session.cluster.network.addHost({ name, addresses: [parsed] });
 }
 
-function isInSync(client: AdminClient | undefined): boolean {
+function isInSync(client: ClientView | undefined): boolean {
   return client !== undefined && client.appliedSequence === client.serverSequence;
 }
 
@@ -31,10 +34,14 @@ export function nameTests(world: () => World): void {
     const [first] = await w.clients("host-b");
     assert.ok(first !== undefined);
     const second = w.session.cluster.startAgent("host-d", { FELIX_FELIXHOSTNAME: "host-b" });
-    await eventually("both are served", async () => {
-      const both = await w.clients("host-b");
-      return both.length === 2 && both.every(isInSync);
-    });
+    await waitFor(
+      "both are served",
+      async () => {
+        const both = await w.clients("host-b");
+        return both.length === 2 && both.every(isInSync);
+      },
+      PROMPTLY,
+    );
     const both = await w.clients("host-b");
     assert.deepEqual(
       both.map(({ duplicate }) => duplicate),
@@ -52,43 +59,58 @@ export function nameTests(world: () => World): void {
     w.checkTraffic("two agents of one name");
 
     await second.stop();
-    await eventually("one is left, and is no duplicate", async () => {
-      const left = await w.clients("host-b");
-      return left.length === 1 && left[0]?.duplicate === false && (await w.metric(DUPLICATES)) === 0;
-    });
+    await waitFor(
+      "one is left, and is no duplicate",
+      async () => {
+        const left = await w.clients("host-b");
+        return left.length === 1 && left[0]?.duplicate === false && (await w.metric(DUPLICATES)) === 0;
+      },
+      PROMPTLY,
+    );
   });
 
   void test("an agent that comes back beside its own half-open stream is no second agent", async () => {
     const w = world();
-    const proxy = await CutProxy.start(PROXY_PORT);
+    const proxy = await FaultProxy.start(SYNC_PORT, {
+      listenHost: FABRIC_ADDRESS,
+      listenPort: PROXY_PORT,
+      dial: (port) => connect(port, FABRIC_ADDRESS),
+    });
     try {
       host(w, "host-e", "192.0.2.5");
       const agent = w.session.cluster.startAgent("host-e", { FELIX_TYPHAADDR: `${FABRIC_ADDRESS}:${PROXY_PORT}` });
-      await eventually("the agent is in sync", async () => isInSync((await w.clients("host-e"))[0]));
+      await waitFor("the agent is in sync", async () => isInSync((await w.clients("host-e"))[0]), PROMPTLY);
       const before = reports(w).length;
       for (let round = 1; round <= 2; round++) {
         const [old] = await w.clients("host-e");
-        proxy.cut();
-        await eventually("the agent is back on another connection", async () => {
-          const [now, ...more] = await w.clients("host-e");
-          return more.length === 0 && isInSync(now) && now?.connectionId !== old?.connectionId;
-        });
+        proxy.dropClients();
+        await waitFor(
+          "the agent is back on another connection",
+          async () => {
+            const [now, ...more] = await w.clients("host-e");
+            return more.length === 0 && isInSync(now) && now?.connectionId !== old?.connectionId;
+          },
+          PROMPTLY,
+        );
         const [now] = await w.clients("host-e");
         assert.deepEqual([now?.clientId, now?.duplicate], [old?.clientId, false]);
-        await eventually("the half-open stream is ended, and the log says why", () =>
-          w
-            .log("typha")
-            .some(
-              ({ msg, connection, reason }) =>
-                msg === "Goodbye to client" &&
-                connection === old?.connectionId &&
-                /same client has connected again/.test(String(reason)),
-            ),
+        await waitFor(
+          "the half-open stream is ended, and the log says why",
+          () =>
+            w
+              .log("typha")
+              .some(
+                ({ msg, connection, reason }) =>
+                  msg === "Goodbye to client" &&
+                  connection === old?.connectionId &&
+                  /same client has connected again/.test(String(reason)),
+              ),
+          PROMPTLY,
         );
       }
       assert.equal(reports(w).length, before);
       assert.equal(await w.metric(DUPLICATES), 0);
-      await eventually("no half-open stream is left", () => proxy.open === 1);
+      await waitFor("no half-open stream is left", () => proxy.serverConnections === 1, PROMPTLY);
       await agent.stop();
     } finally {
       proxy.close();

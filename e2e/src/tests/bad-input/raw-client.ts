@@ -3,13 +3,13 @@ import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
 import { decodeServerMessage, type ServerMessage, SYNC_PATH, SYNC_SUBPROTOCOL } from "@bulrush/proto";
+import type { Identity } from "@bulrush/testkit";
 import { SYNC_PORT } from "../../harness/lab/cluster.ts";
-import type { Identity } from "../../harness/lab/certificates.ts";
 import { FABRIC_ADDRESS } from "../../harness/lab/network.ts";
+import { FrameReader, OPCODE_BINARY } from "../../load/frame-reader.ts";
 
 /** Opcodes of RFC 6455 section 5.2. */
 const OPCODE_TEXT = 1;
-const OPCODE_BINARY = 2;
 
 export interface FrameOptions {
   readonly opcode?: number;
@@ -75,7 +75,7 @@ export class RawClient {
 
   /** Does not look at the server's certificate, and shows this one, if any. */
   static async tls(identity: Identity | undefined): Promise<RawClient> {
-    const own = identity === undefined ? {} : { cert: identity.certPem, key: identity.keyPem };
+    const own = identity === undefined ? {} : { cert: identity.cert, key: identity.key };
     const socket = connectTls({ host: FABRIC_ADDRESS, port: SYNC_PORT, rejectUnauthorized: false, ...own });
     await once(socket, "secureConnect");
     return new RawClient(socket);
@@ -109,16 +109,11 @@ export class RawClient {
   /** What came in whole websocket messages after the upgrade. */
   get messages(): readonly ServerMessage[] {
     const messages: ServerMessage[] = [];
-    let rest = this.#received.subarray(this.#received.indexOf("\r\n\r\n") + 4);
-    while (rest.length >= 2) {
-      const short = rest.readUInt8(1) & 127;
-      const [start, length] =
-        short < 126 ? [2, short] : short === 126 ? [4, rest.readUInt16BE(2)] : [10, Number(rest.readBigUInt64BE(2))];
-      const payload = rest.subarray(start, start + length);
-      if (payload.length < length) break;
-      if ((rest.readUInt8(0) & 15) === OPCODE_BINARY) messages.push(decodeServerMessage(payload));
-      rest = rest.subarray(start + length);
-    }
+    const [head = ""] = this.#received.toString("latin1").split("\r\n\r\n", 1);
+    if (!head.startsWith("HTTP/1.1 101")) return messages;
+    new FrameReader().push(this.#received.subarray(head.length + 4), (opcode, payload) => {
+      if (opcode === OPCODE_BINARY) messages.push(decodeServerMessage(payload));
+    });
     return messages;
   }
 }

@@ -1,15 +1,15 @@
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { loadManifests } from "@bulrush/datastore/manifests";
 import { convertResources } from "@bulrush/convert";
 import type { KV } from "@bulrush/proto";
-import { CertificateAuthority, type Identity } from "../../harness/lab/certificates.ts";
-import { SERVER_NAME, SYNC_PORT } from "../../harness/lab/cluster.ts";
+import { CertificateAuthority, waitFor } from "@bulrush/testkit";
+import { SYNC_PORT } from "../../harness/lab/cluster.ts";
 import { FABRIC_ADDRESS } from "../../harness/lab/network.ts";
+import { SERVER_NAME } from "../../harness/tls.ts";
 import { type BadServer, badServers } from "./bad-servers.ts";
 import { FakeServer } from "./fake-server.ts";
-import { eventually, type World } from "./fixture.ts";
+import type { World } from "./fixture.ts";
 
 const FIRST_PORT = 6001;
 const OTHER_PORT = 5474;
@@ -51,17 +51,14 @@ export function serverTests(world: () => World): void {
   void test("bad servers in Typha's place: the kernel stays as it is, and the agents find another Typha", async () => {
     const w = world();
     const { cluster } = w.session;
-    const right: Identity = {
-      certPem: readFileSync(cluster.serverTls.cert, "utf8"),
-      keyPem: readFileSync(cluster.serverTls.key, "utf8"),
-    };
+    const right = cluster.tls.server;
     const certificates = {
-      wrongName: await cluster.authority.issue({ commonName: "somebody" }),
-      otherAuthority: await (await CertificateAuthority.create("Somebody's CA")).issue({ commonName: SERVER_NAME }),
+      wrongName: cluster.tls.authority.issue({ commonName: "somebody" }),
+      otherAuthority: new CertificateAuthority("Somebody's CA").issue({ commonName: SERVER_NAME }),
     };
     servers = badServers(await presentKVs(w));
     const before = w.generations();
-    const caFile = cluster.serverTls.ca;
+    const { caFile } = right;
     const fakes: FakeServer[] = [];
     await cluster.typha.stop("SIGKILL");
     for (const [i, { certificate, behaviour }] of servers.entries()) {
@@ -91,7 +88,7 @@ export function serverTests(world: () => World): void {
     );
     try {
       cluster.startTypha({ TYPHA_SERVERPORT: String(OTHER_PORT) });
-      await eventually(
+      await waitFor(
         "each agent has met its bad servers and follows another Typha",
         async () => {
           const clients = await w.clients().catch(() => []);
@@ -99,8 +96,7 @@ export function serverTests(world: () => World): void {
             clients.some((one) => one.hostname === host && one.appliedSequence === one.serverSequence),
           );
         },
-        60_000,
-        () => HOSTS.map((host) => cluster.agent(host).logTail(8)).join("\n"),
+        { timeoutMs: 60_000, diagnostics: () => HOSTS.map((host) => cluster.agent(host).logTail(8)).join("\n") },
       );
     } finally {
       for (const fake of fakes) await fake.close();

@@ -1,4 +1,4 @@
-import { cpSync, rmSync } from "node:fs";
+import { cpSync } from "node:fs";
 import { join } from "node:path";
 import { systemClock } from "@bulrush/base";
 import { buildConsole } from "@bulrush/console";
@@ -72,7 +72,6 @@ export async function startConsoleWorld(clients: number): Promise<ConsoleWorld> 
     async stop() {
       await Promise.all(syncClients.map((client) => client.stop()));
       await typha.stop();
-      rmSync(workDir, { recursive: true });
     },
   };
 }

@@ -1,7 +1,7 @@
-import { mkdirSync, writeFileSync } from "node:fs";
+import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { Browser } from "./browser.ts";
+import { launchPage } from "./browser.ts";
 import { startConsoleWorld } from "./fixture.ts";
 
 const HELP = `Usage: node --conditions=bulrush-source e2e/src/tests/console/main.ts [--clients N] DIRECTORY
@@ -23,28 +23,30 @@ if (values.help || directory === undefined) {
 } else {
   mkdirSync(directory, { recursive: true });
   const world = await startConsoleWorld(Number(values.clients));
-  const browser = await Browser.start();
+  const page = await launchPage();
   try {
-    for (const page of PAGES)
+    for (const route of PAGES)
       for (const scheme of ["light", "dark"] as const)
         for (const [size, [width, height]] of Object.entries(SIZES)) {
-          await browser.useColours(scheme);
-          await browser.resize(width, height);
-          await browser.open("about:blank");
-          await browser.open(`${world.url}#/${page}`);
-          await browser.until("document.querySelector('main h1') && !document.body.innerText.includes('Reading')");
-          if (page.startsWith("clients"))
-            await browser.until(
+          await page.emulateMediaFeatures([{ name: "prefers-color-scheme", value: scheme }]);
+          await page.setViewport({ width, height });
+          await page.goto("about:blank");
+          await page.goto(`${world.url}#/${route}`);
+          await page.waitForFunction(
+            "document.querySelector('main h1') && !document.body.innerText.includes('Reading')",
+          );
+          if (route.startsWith("clients"))
+            await page.waitForFunction(
               `document.querySelector('.figures dd')?.innerText === (${Number(values.clients)}).toLocaleString("en-US")`,
             );
-          if (page === "policies") await browser.until("document.querySelector('.policies')");
-          if (page.startsWith("explain")) await browser.until("document.querySelector('.steps')");
-          const name = `${page.replace(/\?.*/, "")}-${scheme}-${size}.png`;
-          writeFileSync(join(directory, name), await browser.screenshot());
+          if (route === "policies") await page.waitForSelector(".policies");
+          if (route.startsWith("explain")) await page.waitForSelector(".steps");
+          const name = `${route.replace(/\?.*/, "")}-${scheme}-${size}.png`;
+          await page.screenshot({ path: join(directory, name) });
           process.stdout.write(`${join(directory, name)}\n`);
         }
   } finally {
-    await browser.stop();
+    await page.browser().close();
     await world.stop();
   }
 }

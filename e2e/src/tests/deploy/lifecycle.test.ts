@@ -6,6 +6,7 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, afterEach, before, describe, test } from "node:test";
+import { waitFor } from "@bulrush/testkit";
 import type { V1Pod, V1Taint } from "@kubernetes/client-node";
 import { execa } from "execa";
 import { skipWithoutKube } from "../../harness/kube/binaries.ts";
@@ -14,7 +15,7 @@ import type { KubeObject } from "../../harness/kube/kube-admin.ts";
 import { KubeServer } from "../../harness/kube/kube-server.ts";
 import { helmBinary, kubectlBinary, kubernetesDirectory } from "../../harness/real-cluster/tools.ts";
 import { CHART, dataOf, DEPLOY, find, HELM_VERSIONS, render, VARIANTS } from "./chart.ts";
-import { eventually, runHook } from "./run-hook.ts";
+import { runHook } from "./run-hook.ts";
 
 const NO_NETWORK: readonly V1Taint[] = [
   { key: "node.kubernetes.io/not-ready", effect: "NoSchedule" },
@@ -49,7 +50,7 @@ describe("chart lifecycle", { skip: skipWithoutKube() }, () => {
   /** Waits until the scheduler has placed `count` pods and rejected `rejected`; returns the former by node. */
   async function scheduled(app: string, count: number, rejected = 0): Promise<ReadonlyMap<string, string>> {
     let placed: V1Pod[] = [];
-    await eventually(`${count} ${app} pods are scheduled and ${rejected} are not`, async () => {
+    await waitFor(`${count} ${app} pods are scheduled and ${rejected} are not`, async () => {
       const all = await pods(app);
       placed = all.filter(({ spec }) => spec?.nodeName !== undefined);
       const others = all.filter(({ status }) => status?.conditions?.some(({ reason }) => reason === "Unschedulable"));
@@ -115,7 +116,7 @@ describe("chart lifecycle", { skip: skipWithoutKube() }, () => {
       await kubectl("delete", "secret/node-certs", "--namespace=123");
       assert.equal(new Set([...first, ...(await upgrade())]).size, 10);
       await helm("uninstall", "456");
-      await eventually("Typha's pod is deleted", async () => (await pods("calico-typha")).length === 0);
+      await waitFor("Typha's pod is deleted", async () => (await pods("calico-typha")).length === 0);
     });
 
     test(`${version} removes a failed release and the cleanup RBAC even if no hook can start`, async () => {
@@ -197,7 +198,7 @@ describe("chart lifecycle", { skip: skipWithoutKube() }, () => {
     );
     await scheduled("calico-node", 1);
     assert.equal((await cleanUpNodes("--timeout=0")).code, 1);
-    await eventually("the first run's pod is deleted", async () => (await pods("bulrush-node-cleanup")).length === 0);
+    await waitFor("the first run's pod is deleted", async () => (await pods("bulrush-node-cleanup")).length === 0);
     const cleanup = cleanUpNodes();
     await scheduled("bulrush-node-cleanup", 0, 1);
     await kubectl("delete", "pod/calico-node", "--namespace=default", "--force");

@@ -3,8 +3,9 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
-import { freePorts, tempDirectory } from "@bulrush/testkit";
+import { freePorts, tempDirectory, waitFor } from "@bulrush/testkit";
 import { parse } from "yaml";
+import { fetchMetricLines } from "../../harness/endpoints.ts";
 import { labTests } from "../../harness/lab/lab-test.ts";
 import { LabNetwork } from "../../harness/lab/network.ts";
 import { Program } from "../../harness/program.ts";
@@ -91,15 +92,8 @@ labTests(import.meta.filename, () => {
 
   /** The names on a page; without those of buckets, which belong to a histogram. */
   const readPage = async (port: number): Promise<ReadonlySet<string>> => {
-    for (const endMs = performance.now() + 300_000; ; ) {
-      try {
-        const text = await (await fetch(`http://127.0.0.1:${port}/metrics`)).text();
-        return new Set([...text.matchAll(/^# TYPE (\S+)/gm)].map(([, name = ""]) => name));
-      } catch (error) {
-        if (performance.now() > endMs) throw error;
-      }
-      await new Promise((resolve) => setTimeout(resolve, 50));
-    }
+    const lines = await waitFor(() => fetchMetricLines(port, "# TYPE "), { timeoutMs: 300_000 });
+    return new Set(lines.map((line) => line.split(" ")[2] ?? ""));
   };
 
   before(async () => {

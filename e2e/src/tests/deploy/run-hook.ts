@@ -1,6 +1,6 @@
 import { Readable } from "node:stream";
-import { setTimeout } from "node:timers/promises";
 import { main, type Output } from "@bulrush/ctl";
+import { waitFor } from "@bulrush/testkit";
 import type { KubeObject } from "../../harness/kube/kube-admin.ts";
 import type { KubeServer } from "../../harness/kube/kube-server.ts";
 import type { V1PolicyRule } from "@kubernetes/client-node";
@@ -20,7 +20,7 @@ export async function runHook(
   for (const object of rbac) await kube.admin.apply(object);
   for (const object of rbac) {
     const rule = (object["rules"] as V1PolicyRule[] | undefined)?.at(-1);
-    if (rule !== undefined) await eventually(`${object.kind} ${name} is in effect`, () => isAllowed(kube, name, rule));
+    if (rule !== undefined) await waitFor(`${object.kind} ${name} is in effect`, () => isAllowed(kube, name, rule));
   }
   const container = containerOf(objects, name);
   const token = await kube.admin.tokenOf("kube-system", name);
@@ -53,13 +53,4 @@ async function isAllowed(kube: KubeServer, account: string, rule: V1PolicyRule):
     },
   });
   return (review["status"] as { allowed: boolean }).allowed;
-}
-
-/** Polls the API server until the condition holds. Throws after two minutes. */
-export async function eventually(description: string, holds: () => Promise<boolean>): Promise<void> {
-  const deadline = AbortSignal.timeout(120_000);
-  while (!(await holds())) {
-    if (deadline.aborted) throw new Error(`Timed out waiting until ${description}`);
-    await setTimeout(200);
-  }
 }

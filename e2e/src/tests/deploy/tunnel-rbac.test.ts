@@ -6,6 +6,7 @@ import { systemClock } from "@bulrush/base";
 import { openDatastoreWriter } from "@bulrush/datastore";
 import { reconcileTunnelAddresses } from "@bulrush/ipam";
 import { CALICO_CRD_V1, CALICO_V3 } from "@bulrush/model";
+import { waitFor } from "@bulrush/testkit";
 import { skipWithoutKube } from "../../harness/kube/binaries.ts";
 import { KubeServer } from "../../harness/kube/kube-server.ts";
 import { DEPLOY, render } from "./chart.ts";
@@ -43,24 +44,19 @@ for (const apiVersion of [CALICO_V3, CALICO_CRD_V1]) {
     const config = { type: "kubernetes", kubeconfig: [kube.kubeconfigFor("agent", token)] } as const;
     /** What the node says after a pass. A role takes a moment to be in force. */
     const pass = async (): Promise<string | undefined> => {
-      for (const endMs = performance.now() + LIMIT_MS; ; ) {
+      await waitFor("a reconciliation succeeds", async () => {
+        const writer = await openDatastoreWriter(config, { clock });
         try {
-          const writer = await openDatastoreWriter(config, { clock });
-          try {
-            const signal = AbortSignal.timeout(LIMIT_MS);
-            await reconcileTunnelAddresses(writer, { node: "n1", signal, now: () => clock.nowMs() });
-          } finally {
-            await writer.close();
-          }
-          const { annotations = {} } = (await admin.get(node)).metadata as {
-            readonly annotations?: Readonly<Record<string, string>>;
-          };
-          return annotations["projectcalico.org/IPv4VXLANTunnelAddr"];
-        } catch (error) {
-          if (performance.now() > endMs) throw error;
+          const signal = AbortSignal.timeout(LIMIT_MS);
+          await reconcileTunnelAddresses(writer, { node: "n1", signal, now: () => clock.nowMs() });
+        } finally {
+          await writer.close();
         }
-        await new Promise((resolve) => setTimeout(resolve, 50));
-      }
+      });
+      const { annotations = {} } = (await admin.get(node)).metadata as {
+        readonly annotations?: Readonly<Record<string, string>>;
+      };
+      return annotations["projectcalico.org/IPv4VXLANTunnelAddr"];
     };
     assert.match((await pass()) ?? "", /^10\.10\.0\.\d+$/);
     await admin.delete(pool);

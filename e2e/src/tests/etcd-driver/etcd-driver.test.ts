@@ -6,11 +6,9 @@ import { after, before, describe, test } from "node:test";
 import { must } from "@bulrush/base";
 import type { DatastoreDriver, DatastoreWriter } from "@bulrush/datastore";
 import { revisionNumber } from "@bulrush/proto";
-import { testRandom } from "@bulrush/testkit";
+import { CertificateAuthority, FaultProxy, testRandom } from "@bulrush/testkit";
 import { skipWithoutKube } from "../../harness/kube/binaries.ts";
 import { EtcdServer } from "../../harness/kube/etcd-server.ts";
-import { CertificateAuthority } from "../../harness/lab/certificates.ts";
-import { TcpProxy } from "./tcp-proxy.ts";
 import {
   calico,
   changes,
@@ -213,8 +211,8 @@ describe("EtcdDriver on a real etcd", { skip: skipWithoutKube() }, () => {
   });
 
   test("a connection that swallows everything is noticed", async () => {
-    using proxy = await TcpProxy.start(etcd.port);
-    const driver = await open({ endpoints: [proxy.endpoint], watchIdleMs: 100, watchAnswerTimeoutMs: 200 });
+    using proxy = await FaultProxy.start(etcd.port);
+    const driver = await open({ endpoints: [proxy.url], watchIdleMs: 100, watchAnswerTimeoutMs: 200 });
     const { revision } = await listAll(driver, "BGPPeer");
     const stream = await watchFrom(driver, "BGPPeer", revision);
     proxy.blackHole();
@@ -309,7 +307,7 @@ describe("EtcdDriver on a real etcd with TLS", { skip: skipWithoutKube() }, () =
   };
 
   test("files and texts of certificates open it", async () => {
-    const { ca, cert, key } = etcd.tls ?? { ca: "", cert: "", key: "" };
+    const { caFile: ca, certFile: cert, keyFile: key } = etcd.tls ?? assert.fail("TLS is off");
     assert.equal(await tryWith({ caFile: ca, certFile: cert, keyFile: key }), "done");
     const pem = (file: string): string => readFileSync(file, "utf8");
     assert.equal(await tryWith({ caPem: pem(ca), certPem: pem(cert), keyPem: pem(key) }), "done");
@@ -318,23 +316,26 @@ describe("EtcdDriver on a real etcd with TLS", { skip: skipWithoutKube() }, () =
   });
 
   test("without a certificate, with another CA or without TLS nobody gets in", async () => {
-    const { ca, cert, key } = etcd.tls ?? { ca: "", cert: "", key: "" };
-    const stranger = await CertificateAuthority.create("stranger");
-    const identity = await stranger.issue({ commonName: "bulrush" });
+    const { caFile: ca, certFile: cert, keyFile: key } = etcd.tls ?? assert.fail("TLS is off");
+    const stranger = new CertificateAuthority("stranger");
+    const identity = stranger.issue({ commonName: "bulrush" });
     const refused = "DATASTORE_CONNECTION_REFUSED";
     assert.equal(await tryWith({ caFile: ca }), refused);
     const pem = (file: string): string => readFileSync(file, "utf8");
-    assert.equal(await tryWith({ caPem: stranger.caPem, certPem: pem(cert), keyPem: pem(key) }), refused);
-    assert.equal(await tryWith({ caPem: pem(ca), certPem: identity.certPem, keyPem: identity.keyPem }), refused);
+    assert.equal(await tryWith({ caPem: pem(stranger.caFile), certPem: pem(cert), keyPem: pem(key) }), refused);
+    assert.equal(
+      await tryWith({ caPem: pem(ca), certPem: pem(identity.certFile), keyPem: pem(identity.keyFile) }),
+      refused,
+    );
     assert.equal(await tryWith({ endpoints: [etcd.endpoint.replace("https", "http")] }), refused);
     assert.equal(await tryWith({ caFile: join(etcd.directory, "none") }), "DATASTORE_BAD_CONFIG");
   });
 
   test("the certificate must be of the name or address of the endpoint", async () => {
-    const { ca, cert, key } = etcd.tls ?? { ca: "", cert: "", key: "" };
+    const { caFile: ca, certFile: cert, keyFile: key } = etcd.tls ?? assert.fail("TLS is off");
     const files = { caFile: ca, certFile: cert, keyFile: key };
     assert.equal(await tryWith({ ...files, endpoints: [`https://localhost:${etcd.port}`] }), "done");
-    using proxy = await TcpProxy.start(etcd.port, "127.0.0.2");
+    using proxy = await FaultProxy.start(etcd.port, { listenHost: "127.0.0.2" });
     const elsewhere = `https://127.0.0.2:${proxy.port}`;
     assert.equal(await tryWith({ ...files, endpoints: [elsewhere] }), "DATASTORE_CONNECTION_REFUSED");
   });

@@ -11,39 +11,12 @@ import {
 } from "@bulrush/datastore";
 import { convertResources, resourceIdOf } from "@bulrush/convert";
 import { formatKey, type Resource, type SyncStatus, type SyncerType, type Update } from "@bulrush/model";
-import { Choices } from "@bulrush/testkit";
+import { Choices, FaultProxy, waitFor } from "@bulrush/testkit";
 import { skipWithoutKube } from "../../harness/kube/binaries.ts";
 import { EtcdServer } from "../../harness/kube/etcd-server.ts";
-import { TcpProxy } from "./tcp-proxy.ts";
 import { calico, openDriver, openWriter, soon } from "./fixture.ts";
 
 const clock = systemClock({ keepAlive: true });
-
-/** Far more than it takes on a busy machine. */
-const LIMIT_MS = 60_000;
-
-/** What is waited for, and wakes who waits. */
-class Changes {
-  #next = Promise.withResolvers<void>();
-
-  happen(): void {
-    this.#next.resolve();
-    this.#next = Promise.withResolvers();
-  }
-
-  /** Returns once `isSo`, asked now and after each change. Rejects in the end with what `isSo` threw last. */
-  async until(isSo: () => boolean | Promise<boolean>): Promise<void> {
-    const signal = AbortSignal.timeout(LIMIT_MS);
-    const { promise, reject } = Promise.withResolvers<never>();
-    promise.catch(() => {});
-    signal.addEventListener("abort", () => reject(new Error("It did not happen in time")));
-    for (;;) {
-      const next = this.#next.promise;
-      if (await isSo()) return;
-      await Promise.race([next, promise]);
-    }
-  }
-}
 
 /** What a client of a syncer knows. */
 class Follower {
@@ -51,17 +24,14 @@ class Follower {
   readonly deleted: string[] = [];
   readonly statuses: SyncStatus[] = [];
   readonly syncer: Syncer;
-  readonly #changes = new Changes();
 
   constructor(type: SyncerType, driver: DatastoreDriver, nodeName = "") {
     const callbacks = {
       onStatusUpdated: (status: SyncStatus) => {
         this.statuses.push(status);
-        this.#changes.happen();
       },
       onUpdates: (updates: readonly Update[]) => {
         for (const update of updates) this.#apply(update);
-        this.#changes.happen();
       },
     };
     this.syncer = createSyncer(type, { driver, clock, callbacks, nodeName });
@@ -71,9 +41,7 @@ class Follower {
   /** Waits until it is in sync and what it knows is `want`; says what it knows instead. */
   async reaches(want: () => Promise<ReadonlyMap<string, unknown>>): Promise<void> {
     try {
-      await this.#changes.until(
-        async () => this.statuses.at(-1) === "in-sync" && isDeepStrictEqual(this.state, await want()),
-      );
+      await waitFor(async () => this.statuses.at(-1) === "in-sync" && isDeepStrictEqual(this.state, await want()));
     } catch {
       assert.equal(this.statuses.at(-1), "in-sync");
       assert.deepEqual(this.state, await want());
@@ -82,7 +50,7 @@ class Follower {
 
   /** Waits until it is in sync; it must know exactly these then. */
   async hasKeys(want: readonly string[]): Promise<void> {
-    await this.#changes.until(() => this.statuses.at(-1) === "in-sync");
+    await waitFor(() => this.statuses.at(-1) === "in-sync");
     assert.deepEqual([...this.state.keys()].sort(), [...want].sort());
   }
 
@@ -115,11 +83,10 @@ const KINDS = ["GlobalNetworkPolicy", "NetworkPolicy", "GlobalNetworkSet", "Netw
 
 describe("a syncer on a real etcd", { skip: skipWithoutKube() }, () => {
   let etcd: EtcdServer;
-  let proxy: TcpProxy;
+  let proxy: FaultProxy;
   let writer: DatastoreWriter;
   let driver: DatastoreDriver;
   let watches = 0;
-  const watched = new Changes();
   const syncers: Syncer[] = [];
   const follow = (type: SyncerType, nodeName?: string): Follower => {
     const follower = new Follower(type, driver, nodeName);
@@ -129,12 +96,11 @@ describe("a syncer on a real etcd", { skip: skipWithoutKube() }, () => {
 
   before(async () => {
     etcd = await EtcdServer.start();
-    proxy = await TcpProxy.start(etcd.port);
+    proxy = await FaultProxy.start(etcd.port);
     writer = await openWriter({ endpoints: [etcd.endpoint] });
-    const settings = { endpoints: [proxy.endpoint], watchIdleMs: 200, watchAnswerTimeoutMs: 500, pageItems: 20 };
+    const settings = { endpoints: [proxy.url], watchIdleMs: 200, watchAnswerTimeoutMs: 500, pageItems: 20 };
     driver = withWatchCount(await openDriver(settings), () => {
       watches++;
-      watched.happen();
     });
     await ensureInitialized(writer, {
       version: "v3.32.0",
@@ -148,7 +114,7 @@ describe("a syncer on a real etcd", { skip: skipWithoutKube() }, () => {
     await Promise.all(syncers.map((syncer) => syncer.stop()));
     await driver.close();
     await writer.close();
-    proxy.stop();
+    proxy.close();
     await etcd.stop();
   });
 
@@ -177,14 +143,14 @@ describe("a syncer on a real etcd", { skip: skipWithoutKube() }, () => {
         etcd.daemon.pause();
         // The silence is noticed: somebody watches anew.
         const before = watches;
-        await watched.until(() => watches > before);
+        await waitFor(() => watches > before);
         etcd.daemon.resume();
       }
       // Changes that nobody sees, and that are forgotten before somebody asks.
-      if (i === 220) proxy.cut();
+      if (i === 220) proxy.refuse();
       if (i === 280) {
         await etcd.compact();
-        proxy.mend();
+        proxy.restore();
       }
       const kind = choices.pick(KINDS);
       const n = choices.below(12);

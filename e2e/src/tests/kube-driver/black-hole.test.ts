@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { systemClock } from "@bulrush/base";
 import {
   createSyncer,
@@ -15,7 +14,7 @@ import {
 } from "@bulrush/datastore";
 import { resourceIdOf } from "@bulrush/convert";
 import { CALICO_CRD_V1, CALICO_V3, type Resource, type SyncStatus, type Update } from "@bulrush/model";
-import { CutProxy } from "../bad-input/cut-proxy.ts";
+import { FaultProxy, waitFor } from "@bulrush/testkit";
 import { skipWithoutKube } from "../../harness/kube/binaries.ts";
 import { EtcdServer } from "../../harness/kube/etcd-server.ts";
 import { KubeServer } from "../../harness/kube/kube-server.ts";
@@ -79,20 +78,16 @@ class Follower {
     }
   }
 
-  async until(what: string, holds: () => boolean): Promise<void> {
-    for (const startMs = performance.now(); !holds(); await sleep(20))
-      assert.ok(performance.now() - startMs < LIMIT_MS, `In vain for ${LIMIT_MS / 1000} s: ${what}`);
-  }
-
   /** Everything goes into black holes; meanwhile things change; what changed is told, and nothing else. */
-  async survives(proxy: CutProxy, change: () => Promise<void>, made: readonly string[], gone: string): Promise<void> {
-    await this.until("in sync", () => this.statuses.at(-1) === "in-sync");
-    await this.until("the first state", () => this.known.has(gone));
+  async survives(proxy: FaultProxy, change: () => Promise<void>, made: readonly string[], gone: string): Promise<void> {
+    await waitFor("in sync", () => this.statuses.at(-1) === "in-sync", { timeoutMs: LIMIT_MS });
+    await waitFor("the first state", () => this.known.has(gone), { timeoutMs: LIMIT_MS });
     const statuses = this.statuses.length;
-    assert.ok(proxy.blackHole() > 0);
+    assert.ok(proxy.serverConnections > 0);
+    proxy.silenceConnections();
     await change();
-    await this.until("what was made meanwhile", () => made.every((path) => this.known.has(path)));
-    await this.until("what was deleted meanwhile", () => this.deleted.includes(gone));
+    await waitFor("what was made meanwhile", () => made.every((path) => this.known.has(path)), { timeoutMs: LIMIT_MS });
+    await waitFor("what was deleted meanwhile", () => this.deleted.includes(gone), { timeoutMs: LIMIT_MS });
     assert.deepEqual(this.deleted.splice(0), [gone]);
     assert.deepEqual(this.statuses.slice(statuses), [], "A state that is known does not become unknown");
   }
@@ -108,11 +103,11 @@ const setPath = (name: string): string => `/calico/v1/netset/${name}`;
 
 describe("a black-holed connection to a kube-apiserver", { skip: skipWithoutKube() }, () => {
   let kube: KubeServer;
-  let proxy: CutProxy;
+  let proxy: FaultProxy;
   before(async () => {
     kube = await KubeServer.start();
     await kube.admin.installCrds(CRDS);
-    proxy = await CutProxy.start(0, { host: HOST, target: { host: HOST, port: kube.port } });
+    proxy = await FaultProxy.start(kube.port);
   });
   after(async () => {
     proxy.close();
@@ -137,7 +132,7 @@ describe("a black-holed connection to a kube-apiserver", { skip: skipWithoutKube
         qps: 100,
       });
       try {
-        await follower.until("in sync", () => follower.statuses.at(-1) === "in-sync");
+        await waitFor("in sync", () => follower.statuses.at(-1) === "in-sync", { timeoutMs: LIMIT_MS });
         // Connections that wait for their next request go down with the rest.
         await Promise.all(
           Array.from({ length: 12 }, () => follower.driver.probe("Node", AbortSignal.timeout(LIMIT_MS))),
@@ -164,10 +159,10 @@ describe("a black-holed connection to a kube-apiserver", { skip: skipWithoutKube
 
 describe("a black-holed connection to an etcd", { skip: skipWithoutKube() }, () => {
   let etcd: EtcdServer;
-  let proxy: CutProxy;
+  let proxy: FaultProxy;
   before(async () => {
     etcd = await EtcdServer.start();
-    proxy = await CutProxy.start(0, { host: HOST, target: { host: HOST, port: etcd.port } });
+    proxy = await FaultProxy.start(etcd.port);
   });
   after(async () => {
     proxy.close();
@@ -200,8 +195,11 @@ describe("a black-holed connection to an etcd", { skip: skipWithoutKube() }, () 
       );
       const said = follower.log.filter(({ fields }) => fields["code"] === "DATASTORE_TIMEOUT");
       assert.ok(said.length > 0, "Nobody said what was wrong");
-      await follower.until("all in order again", () =>
-        follower.syncer.report().every(({ reason, code }) => reason === undefined || code === "DATASTORE_NOT_FOUND"),
+      await waitFor(
+        "all in order again",
+        () =>
+          follower.syncer.report().every(({ reason, code }) => reason === undefined || code === "DATASTORE_NOT_FOUND"),
+        { timeoutMs: LIMIT_MS },
       );
     } finally {
       await follower.stop();

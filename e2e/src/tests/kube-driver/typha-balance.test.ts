@@ -1,20 +1,19 @@
 import assert from "node:assert/strict";
-import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { systemClock } from "@bulrush/base";
 import { createSyncClient, tlsFromParameters } from "@bulrush/sync-client";
-import { freePorts, tempDirectory, testRandom } from "@bulrush/testkit";
+import { freePorts, tempDirectory, testRandom, waitFor } from "@bulrush/testkit";
 import type { StatusView } from "@bulrush/typha";
 import { runCtl } from "../../harness/run-ctl.ts";
 import { skipWithoutKube } from "../../harness/kube/binaries.ts";
 import type { KubeObject } from "../../harness/kube/kube-admin.ts";
 import { KubeServer } from "../../harness/kube/kube-server.ts";
-import { CertificateAuthority } from "../../harness/lab/certificates.ts";
 import { labTests } from "../../harness/lab/lab-test.ts";
 import { FABRIC_ADDRESS, LabNetwork } from "../../harness/lab/network.ts";
 import { Program } from "../../harness/program.ts";
 import { CRDS } from "../../harness/paths.ts";
+import { agentTlsEnv, issueSyncTls, typhaTlsEnv } from "../../harness/tls.ts";
 
 const SERVICE = { namespace: "calico-system", name: "my-typha", port: "sync" };
 
@@ -35,47 +34,8 @@ function sliceOf({ sync }: Ports): KubeObject {
   };
 }
 
-/** Certificates of both sides as files, by the settings that name them. */
-async function certificates(directory: string) {
-  const authority = await CertificateAuthority.create();
-  const at = (name: string, text: string): string => {
-    writeFileSync(join(directory, name), text);
-    return join(directory, name);
-  };
-  const [server, client] = [
-    await authority.issue({ commonName: "typha-server" }),
-    await authority.issue({ commonName: "typha-client" }),
-  ];
-  const ca = at("ca.pem", authority.caPem);
-  return {
-    typha: {
-      TYPHA_CAFILE: ca,
-      TYPHA_SERVERCERTFILE: at("server.pem", server.certPem),
-      TYPHA_SERVERKEYFILE: at("server.key", server.keyPem),
-      TYPHA_CLIENTCN: "typha-client",
-    },
-    felix: {
-      FELIX_TYPHACAFILE: ca,
-      FELIX_TYPHACERTFILE: at("client.pem", client.certPem),
-      FELIX_TYPHAKEYFILE: at("client.key", client.keyPem),
-      FELIX_TYPHACN: "typha-server",
-    },
-  };
-}
-
 async function statusOf({ admin }: Ports): Promise<StatusView> {
   return (await (await fetch(`http://127.0.0.1:${admin}/api/v1/status`)).json()) as StatusView;
-}
-
-/** Waits until it holds; what was thrown last is in the failure. */
-async function until(what: string, holds: () => Promise<void>, program: Program): Promise<void> {
-  for (const endMs = performance.now() + 120_000; ; await new Promise((resolve) => setTimeout(resolve, 50))) {
-    try {
-      return await holds();
-    } catch (error) {
-      if (performance.now() > endMs) assert.fail(`Not ${what}: ${String(error)}\n${program.logTail(20)}`);
-    }
-  }
 }
 
 function define(): void {
@@ -87,7 +47,8 @@ function define(): void {
     await admin.createNamespace(SERVICE.namespace);
     for (const name of ["n1", "n2", "n3"]) await admin.create({ apiVersion: "v1", kind: "Node", metadata: { name } });
     const directory = tempDirectory();
-    const { typha, felix } = await certificates(directory);
+    const certificates = issueSyncTls();
+    const [typha, felix] = [typhaTlsEnv(certificates.server), agentTlsEnv(certificates.client)];
     const [a = 0, b = 0, c = 0, d = 0] = await freePorts(4);
     const both: readonly Ports[] = [
       { sync: a, admin: b },
@@ -103,7 +64,6 @@ function define(): void {
           TYPHA_SERVERHOST: FABRIC_ADDRESS,
           TYPHA_SERVERPORT: String(ports.sync),
           TYPHA_ADMINPORT: String(ports.admin),
-          TYPHA_LOGFILEPATH: "none",
           TYPHA_SHUTDOWNTIMEOUTSECS: "1",
           TYPHA_CONNECTIONREBALANCINGMODE: "kubernetes",
           TYPHA_MAXCONNECTIONSLOWERLIMIT: "1",
@@ -137,7 +97,7 @@ function define(): void {
     try {
       for (const ports of both) await admin.create(sliceOf(ports));
       client.start();
-      await until(
+      await waitFor(
         "counted",
         async () => {
           const { balance, ready, health } = await statusOf(one);
@@ -151,7 +111,7 @@ function define(): void {
           const told = balance?.peers.map(({ address, streams, takesClients }) => ({ address, streams, takesClients }));
           assert.deepEqual(told, [{ address: `${FABRIC_ADDRESS}:${other.sync}`, streams: 1, takesClients: true }]);
         },
-        first,
+        first.whileRunning,
       );
       const limits = await runCtl(["limits", "--admin", `http://127.0.0.1:${one.admin}`, "-o", "json"], {});
       assert.equal((JSON.parse(limits.out) as { readonly limit: number }).limit, 16, limits.err);
@@ -165,13 +125,13 @@ function define(): void {
 
       await second.stop("SIGKILL");
       await admin.delete(sliceOf(other));
-      await until(
+      await waitFor(
         "alone",
         async () => {
           const { balance } = await statusOf(one);
           assert.deepEqual([balance?.limit, balance?.reason, balance?.peers], [10_000, "lone typha", []]);
         },
-        first,
+        first.whileRunning,
       );
     } finally {
       await client.stop();

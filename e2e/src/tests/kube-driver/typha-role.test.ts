@@ -3,11 +3,11 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { systemClock } from "@bulrush/base";
 import { createSyncer, datastoreConfigFromEnvironment, openDatastore } from "@bulrush/datastore";
 import { CALICO_CRD_V1, CALICO_V3 } from "@bulrush/model";
 import { SYNCER_TYPES } from "@bulrush/proto";
+import { waitFor } from "@bulrush/testkit";
 import { skipWithoutKube } from "../../harness/kube/binaries.ts";
 import type { KubeObject } from "../../harness/kube/kube-admin.ts";
 import { putObject } from "../../harness/lab/kubernetes-store.ts";
@@ -120,18 +120,6 @@ function objects(apiVersion: string): readonly (readonly [object: KubeObject, pa
   ];
 }
 
-/** A server takes a moment until it serves a new resource. */
-async function untilServed<T>(work: () => Promise<T>): Promise<T> {
-  for (let attempt = 1; ; attempt++) {
-    try {
-      return await work();
-    } catch (error) {
-      if (attempt > 200) throw error;
-      await sleep(50);
-    }
-  }
-}
-
 for (const apiVersion of [CALICO_CRD_V1, CALICO_V3]) {
   describe(`bulrush-typha with the shipped role, CRDs of ${apiVersion}`, { skip: skipWithoutKube() }, () => {
     let kube: KubeServer;
@@ -188,7 +176,7 @@ for (const apiVersion of [CALICO_CRD_V1, CALICO_V3]) {
           metadata: { name: "calicoversion" },
           spec: { name: "CalicoVersion", value: "v2.6.12" },
         };
-        await untilServed(() => kube.admin.create(config));
+        await waitFor(() => kube.admin.create(config));
         const typha = await TyphaProcess.start({ kubeconfig });
         try {
           await typha.until("told that this is v1 data", async () => {

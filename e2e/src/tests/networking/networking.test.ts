@@ -2,9 +2,7 @@ import assert from "node:assert/strict";
 import { existsSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
-import { setTimeout } from "node:timers/promises";
-import { messageOf } from "@bulrush/base";
-import { kernelTests } from "@bulrush/testkit";
+import { kernelTests, waitFor } from "@bulrush/testkit";
 import { skipWithoutKube } from "../../harness/kube/binaries.ts";
 import { KubernetesStore, putObject } from "../../harness/lab/kubernetes-store.ts";
 import { prepareLab } from "../../harness/lab/enter.ts";
@@ -74,19 +72,7 @@ kernelTests(import.meta.filename, () => {
     await store?.stop();
   });
 
-  async function eventually(check: () => unknown): Promise<void> {
-    const deadline = AbortSignal.timeout(90_000);
-    for (;;) {
-      try {
-        await check();
-        return;
-      } catch (error) {
-        if (deadline.aborted)
-          assert.fail([messageOf(error), ...nodes.map(({ agent }) => agent?.logTail())].join("\n\n"));
-      }
-      await setTimeout(250);
-    }
-  }
+  const withLogs = { intervalMs: 250, diagnostics: () => nodes.map(({ agent }) => agent?.logTail()).join("\n\n") };
 
   /** Registers a Node that reports only its IPv4 address, so that the agent has to detect the IPv6 one. */
   async function addNode(subnet: number, id: number, podCIDRs: readonly string[]): Promise<TestNode> {
@@ -111,7 +97,8 @@ kernelTests(import.meta.filename, () => {
     return node;
   }
 
-  const reports = (node: TestNode, text: RegExp) => eventually(async () => assert.match(await node.readiness(), text));
+  const reports = (node: TestNode, text: RegExp) =>
+    waitFor(async () => assert.match(await node.readiness(), text), withLogs);
   const routeTo = (address = "") => first.namespace.run(() => ip(`route get ${address}`));
 
   async function conditions(node: TestNode): Promise<Record<string, string>> {
@@ -125,8 +112,8 @@ kernelTests(import.meta.filename, () => {
   async function assertReachable(pod: TestPod): Promise<void> {
     for (const address of pod.addresses) {
       const source = client.addresses[address.includes(":") ? 1 : 0];
-      await eventually(async () => assert.equal(await sourceSeenBy(address, client.namespace), source));
-      await eventually(() => sourceSeenBy(address, first.namespace));
+      await waitFor(async () => assert.equal(await sourceSeenBy(address, client.namespace), source), withLogs);
+      await waitFor(() => sourceSeenBy(address, first.namespace), withLogs);
     }
   }
 
@@ -152,10 +139,10 @@ kernelTests(import.meta.filename, () => {
       /mtu 1430/,
     );
     await assertReachable(await first.addPod("local"));
-    await eventually(async () => {
+    await waitFor(async () => {
       assert.equal(await sourceSeenBy("192.168.2.1", client.namespace), "192.168.1.11");
       assert.equal(await sourceSeenBy("fd00:2::1", client.namespace), "fd00:1::11");
-    });
+    }, withLogs);
     assert.doesNotMatch(first.agent?.logTail(1000) ?? "", /"level":"(warn|error)"/);
   });
 
@@ -180,7 +167,7 @@ kernelTests(import.meta.filename, () => {
       assert.match(routeTo(pod.addresses[0]), direct);
       await node.agent?.stop();
       await store.server.admin.delete(node.object);
-      await eventually(() => assert.doesNotMatch(routeTo(pod.addresses[0]), direct));
+      await waitFor(() => assert.doesNotMatch(routeTo(pod.addresses[0]), direct), withLogs);
     });
 
   test("follows a change of the node's address and MTU", options, async () => {

@@ -109,7 +109,6 @@ export class TestNode {
         FELIX_FELIXHOSTNAME: this.name,
         FELIX_HEALTHENABLED: "true",
         FELIX_HEALTHHOST: "0.0.0.0",
-        FELIX_LOGFILEPATH: "none",
         FELIX_ADMINSOCKETPATH: "none",
         FELIX_ENDPOINTSTATUSPATHPREFIX: "none",
         FELIX_STATEDIR: join(this.dir, "state"),

@@ -3,6 +3,7 @@ import { join } from "node:path";
 import type { Resource } from "@bulrush/model";
 import { LabSession } from "../../harness/lab/session.ts";
 import { writeManifest } from "../../harness/lab/write-manifest.ts";
+import { runningPod } from "../../harness/resources.ts";
 
 /** What changes from run to run. */
 export interface VxlanWorldOptions {
@@ -70,13 +71,7 @@ function pod(host: WorldHost, name: string, number: number, role: string): Resou
     { containerPort: 80, protocol: "TCP" },
     { containerPort: 53, protocol: "UDP" },
   ];
-  return {
-    apiVersion: "v1",
-    kind: "Pod",
-    metadata: { name, namespace: "world", labels: { role } },
-    spec: { nodeName: host.name, containers: [{ name: "main", ports }] },
-    status: { phase: "Running", podIPs: ips.map((ip) => ({ ip })) },
-  } as Resource;
+  return runningPod({ namespace: "world", name, labels: { role }, node: host.name, ips, ports });
 }
 
 function block(cidr: string, host: string): Resource {

@@ -3,6 +3,7 @@ import { execFileSync } from "node:child_process";
 import { after, before, describe, it } from "node:test";
 import { formatAddress } from "@bulrush/ip";
 import { openRouteConnection } from "@bulrush/netlink";
+import { waitFor } from "@bulrush/testkit";
 import { labTests } from "../../harness/lab/lab-test.ts";
 import type { LabSession } from "../../harness/lab/session.ts";
 import { HOSTS, startVxlanWorld } from "./vxlan-fixture.ts";
@@ -10,15 +11,6 @@ import { HOSTS, startVxlanWorld } from "./vxlan-fixture.ts";
 function run(command: string, input = ""): string {
   const [program = "", ...words] = command.split(" ");
   return execFileSync(program, words, { encoding: "utf8", input });
-}
-
-/** Asks every 50 ms, for half a minute. */
-async function until(what: string, isSo: () => boolean): Promise<void> {
-  for (let tries = 0; tries < 600; tries++) {
-    if (isSo()) return;
-    await new Promise((resolve) => setTimeout(resolve, 50));
-  }
-  assert.fail(`It does not come about that ${what}`);
 }
 
 /** In a host's namespace. */
@@ -93,10 +85,14 @@ labTests(import.meta.filename, () => {
       for (const [i, { name }] of HOSTS.entries()) {
         const other = HOSTS[1 - i];
         assert.ok(other !== undefined);
-        await until(`${name} has its routes`, () => {
-          const [ipv4, ipv6] = [onHost(session, name, "ip route"), onHost(session, name, "ip -6 route")];
-          return ipv4.includes(`${other.block} via`) && ipv6.includes(`${other.block6} via`);
-        });
+        await waitFor(
+          `${name} has its routes`,
+          () => {
+            const [ipv4, ipv6] = [onHost(session, name, "ip route"), onHost(session, name, "ip -6 route")];
+            return ipv4.includes(`${other.block} via`) && ipv6.includes(`${other.block6} via`);
+          },
+          { timeoutMs: 30_000 },
+        );
       }
     });
     after(() => session.stop());
@@ -165,14 +161,16 @@ labTests(import.meta.filename, () => {
       const [{ name }, other] = HOSTS;
       const entries = (): string => onHost(session, name, "bridge fdb show dev vxlan.calico");
       onHost(session, name, "ip link del vxlan.calico");
-      await until("the device is back", () =>
-        onHost(session, name, "ip route").includes(`${other.block} via ${other.tunnel} dev vxlan.calico`),
+      await waitFor(
+        "the device is back",
+        () => onHost(session, name, "ip route").includes(`${other.block} via ${other.tunnel} dev vxlan.calico`),
+        { timeoutMs: 30_000 },
       );
-      await until("its entries are back", () => entries().includes(`dst ${other.ip}`));
+      await waitFor("its entries are back", () => entries().includes(`dst ${other.ip}`), { timeoutMs: 30_000 });
       assert.deepEqual(await mistakes(session), []);
       const [mac = ""] = entries().split(" ");
       onHost(session, name, `bridge fdb del ${mac} dev vxlan.calico dst ${other.ip} self`);
-      await until("the entry is back", () => entries().includes(`dst ${other.ip}`));
+      await waitFor("the entry is back", () => entries().includes(`dst ${other.ip}`), { timeoutMs: 30_000 });
       assert.deepEqual(await mistakes(session), []);
     });
   });

@@ -1,13 +1,13 @@
 import { applyResource, type DatastoreWriter, saysTheSame } from "@bulrush/datastore";
 import { resourceIdOf } from "@bulrush/convert";
 import type { Resource } from "@bulrush/model";
+import pMap from "p-map";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { inputError } from "../errors.ts";
 import { judgeManifests } from "../input/judge.ts";
 import { FILE_OPTION, readManifests, reportProblems } from "../input/manifests.ts";
 import { outputFormat, outputOption } from "../output/format.ts";
-import { inParallel } from "../store/in-parallel.ts";
 import { STORE_NOTE } from "../store/store-note.ts";
 import { withWriter } from "../store/with-writer.ts";
 import { printWriteResults, type WriteResult, writeResult } from "../store/write-result.ts";
@@ -55,7 +55,7 @@ async function runApply(args: Arguments, io: CommandIo): Promise<number> {
         writeResult(resourceIdOf(resource), async () =>
           isDry ? planned(writer, resource, signal) : (await applyResource(writer, resource, signal)).action,
         );
-      done.push(...(await inParallel(group, WRITES_AT_ONCE, write)));
+      done.push(...(await pMap(group, write, { concurrency: WRITES_AT_ONCE })));
     }
     return done;
   });

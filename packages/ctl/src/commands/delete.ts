@@ -1,12 +1,12 @@
 import { datastoreCodeOf, type DatastoreWriter } from "@bulrush/datastore";
 import { type ResourceId, resourceIdOf } from "@bulrush/convert";
 import { BUILT_IN_TIERS, CALICO_V3, isObject } from "@bulrush/model";
+import pMap from "p-map";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { inputError, usageError } from "../errors.ts";
 import { FILE_OPTION, readManifests } from "../input/manifests.ts";
 import { outputFormat, outputOption } from "../output/format.ts";
-import { inParallel } from "../store/in-parallel.ts";
 import { isMissingKind } from "../store/missing-kind.ts";
 import { parseTypes } from "../store/resource-types.ts";
 import { STORE_NOTE } from "../store/store-note.ts";
@@ -49,7 +49,7 @@ async function runDelete(args: Arguments, io: CommandIo): Promise<number> {
     for (const group of groups) {
       const remove = (id: ResourceId): Promise<WriteResult> =>
         writeResult(id, () => removeOne(writer, id, args, signal));
-      done.push(...(await inParallel(group, WRITES_AT_ONCE, remove)));
+      done.push(...(await pMap(group, remove, { concurrency: WRITES_AT_ONCE })));
     }
     return done;
   });

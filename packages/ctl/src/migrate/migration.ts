@@ -2,8 +2,8 @@ import { messageOf } from "@bulrush/base";
 import { applyResource, datastoreCodeOf, type DatastoreWriter, saysTheSame } from "@bulrush/datastore";
 import { resourceIdOf } from "@bulrush/convert";
 import { BUILT_IN_TIERS, CALICO_V3, type Resource, validateResource } from "@bulrush/model";
+import pMap from "p-map";
 import { inputError } from "../errors.ts";
-import { inParallel } from "../store/in-parallel.ts";
 import { typeName } from "../store/resource-types.ts";
 import { WRITES_AT_ONCE } from "../store/write-order.ts";
 import { cannotHold, copyFor, type KindInventory, missingNamespaces, takeInventory } from "./inventory.ts";
@@ -203,16 +203,20 @@ async function copyAll(
     let done = 0;
     let written = 0;
     let missing = 0;
-    await inParallel(resources, WRITES_AT_ONCE, async (resource) => {
-      try {
-        if ((await applyResource(target, resource, signal)).action === "unchanged") unchanged++;
-        else written++;
-      } catch (error) {
-        if (isNodeOfNobody(resource, target, error)) missing++;
-        else failures.push(`${shown(resource)}: ${messageOf(error)}`);
-      }
-      if (++done % SAY_EVERY === 0) await say(`${name}: ${done} of ${resources.length}`);
-    });
+    await pMap(
+      resources,
+      async (resource) => {
+        try {
+          if ((await applyResource(target, resource, signal)).action === "unchanged") unchanged++;
+          else written++;
+        } catch (error) {
+          if (isNodeOfNobody(resource, target, error)) missing++;
+          else failures.push(`${shown(resource)}: ${messageOf(error)}`);
+        }
+        if (++done % SAY_EVERY === 0) await say(`${name}: ${done} of ${resources.length}`);
+      },
+      { concurrency: WRITES_AT_ONCE },
+    );
     if (failures.length > 0) {
       throw inputError(`${failures.length} ${name} could not be written; ${STAYS_LOCKED}:\n${named(failures)}`);
     }

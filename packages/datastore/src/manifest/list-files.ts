@@ -2,9 +2,12 @@ import { type BigIntStats, promises as fs } from "node:fs";
 import { join } from "node:path";
 import { hasCode, messageOf } from "@bulrush/base";
 import type { Problem } from "@bulrush/convert";
+import pMap from "p-map";
 import { DatastoreError } from "../api/errors.ts";
 import { compareBytes } from "./compare-bytes.ts";
-import { FILE_CALLS, inParallel } from "./in-parallel.ts";
+
+/** Concurrent file system calls. They use half the CPU time of sequential calls. */
+export const FILE_CALLS = 32;
 
 /** A manifest file as it was found. */
 export interface FoundFile {
@@ -55,9 +58,13 @@ export async function listManifestFiles(root: string, maxFiles: number): Promise
     directories.set(absolute, identity);
     const names = (await fs.readdir(absolute)).filter((name) => !name.startsWith(".")).sort(compareBytes);
     const looks: (BigIntStats | { readonly error: unknown })[] = [];
-    await inParallel(names, FILE_CALLS, async (name, i) => {
-      looks[i] = await fs.stat(join(absolute, name), { bigint: true }).catch((error: unknown) => ({ error }));
-    });
+    await pMap(
+      names,
+      async (name, i) => {
+        looks[i] = await fs.stat(join(absolute, name), { bigint: true }).catch((error: unknown) => ({ error }));
+      },
+      { concurrency: FILE_CALLS },
+    );
     for (const [i, name] of names.entries()) {
       const child = path === "" ? name : `${path}/${name}`;
       const at = join(absolute, name);

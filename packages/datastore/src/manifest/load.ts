@@ -1,8 +1,8 @@
 import { promises as fs } from "node:fs";
 import { basename } from "node:path";
 import { type ManifestResource, mergeManifests, type Problem } from "@bulrush/convert";
-import { FILE_CALLS, inParallel } from "./in-parallel.ts";
-import { asDatastoreError, listManifestFiles } from "./list-files.ts";
+import pMap from "p-map";
+import { asDatastoreError, FILE_CALLS, listManifestFiles } from "./list-files.ts";
 import type { ParsedManifest } from "./parse.ts";
 import {
   DEFAULT_MAX_FILE_BYTES,
@@ -43,9 +43,13 @@ export async function loadManifests(path: string, options: LoadOptions = {}): Pr
   else if (await isDirectory(path)) {
     const found = await listManifestFiles(path, maxFiles);
     problems.push(...found.problems);
-    await inParallel(found.files, FILE_CALLS, async ({ absolute, path: file }, i) => {
-      parsed[i] = await readManifestFile(absolute, file, maxFileBytes);
-    });
+    await pMap(
+      found.files,
+      async ({ absolute, path: file }, i) => {
+        parsed[i] = await readManifestFile(absolute, file, maxFileBytes);
+      },
+      { concurrency: FILE_CALLS },
+    );
   } else parsed.push(await readManifestFile(path, basename(path), maxFileBytes));
   for (const file of parsed) problems.push(...file.problems);
   const merged = mergeManifests(parsed.map((file) => file.resources));

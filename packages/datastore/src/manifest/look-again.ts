@@ -1,9 +1,9 @@
 import { type BigIntStats, promises as fs } from "node:fs";
 import { basename, dirname, relative } from "node:path";
 import { hasCode } from "@bulrush/base";
+import pMap from "p-map";
 import { compareBytes } from "./compare-bytes.ts";
-import { FILE_CALLS, inParallel } from "./in-parallel.ts";
-import { type FoundFile, type FoundFiles, isManifestName, stampOf } from "./list-files.ts";
+import { FILE_CALLS, type FoundFile, type FoundFiles, isManifestName, stampOf } from "./list-files.ts";
 
 /**
  * What is known of a directory, after a look at some files of it only: of ten thousand files one that changed costs one
@@ -22,13 +22,17 @@ export async function lookAgain(
   const known = new Map(found.files.map((file) => [file.absolute, file]));
   const looks = new Map<string, BigIntStats | undefined>();
   let isWhole = true;
-  await inParallel([...new Set([...hinted, ...others])], FILE_CALLS, async (path) => {
-    const stat = await fs.stat(path, { bigint: true }).catch((error: unknown) => {
-      if (!hasCode(error, "ENOENT")) isWhole = false;
-      return undefined;
-    });
-    looks.set(path, stat);
-  });
+  await pMap(
+    [...new Set([...hinted, ...others])],
+    async (path) => {
+      const stat = await fs.stat(path, { bigint: true }).catch((error: unknown) => {
+        if (!hasCode(error, "ENOENT")) isWhole = false;
+        return undefined;
+      });
+      looks.set(path, stat);
+    },
+    { concurrency: FILE_CALLS },
+  );
   const added: FoundFile[] = [];
   for (const [absolute, stat] of looks) {
     const isManifest = isManifestName(basename(absolute)) && found.directories.has(dirname(absolute));

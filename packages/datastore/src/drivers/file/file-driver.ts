@@ -10,12 +10,12 @@ import {
   toItem,
 } from "@bulrush/convert";
 import type { Resource } from "@bulrush/model";
+import pMap from "p-map";
 import type { FileDatastoreConfig } from "./file-config.ts";
 import type { DatastoreContext } from "../../api/context.ts";
 import type { DatastoreDriver, ListPage, ListRequest, WatchRequest, WatchStream } from "../../api/driver.ts";
 import { DatastoreError } from "../../api/errors.ts";
-import { FILE_CALLS, inParallel } from "../../manifest/in-parallel.ts";
-import { type FoundFiles, listManifestFiles } from "../../manifest/list-files.ts";
+import { FILE_CALLS, type FoundFiles, listManifestFiles } from "../../manifest/list-files.ts";
 import { lookAgain } from "../../manifest/look-again.ts";
 import { DEFAULT_MAX_FILE_BYTES, DEFAULT_MAX_FILES } from "../../manifest/read-file.ts";
 import { DirectoryWatcher } from "./directory-watcher.ts";
@@ -143,12 +143,16 @@ export class FileDriver implements DatastoreDriver {
     this.#watcher.follow(found.directories);
     const { read, againMs } = this.#files.update(found.files, this.#clock.monotonicMs(), found.unreadable);
     this.#reader.retain(new Set(found.files.map(({ path }) => path)));
-    await inParallel(read, FILE_CALLS, async (file) => {
-      // The first state is a whole one.
-      const parsed = await this.#reader.read(file, !this.#hasScanned);
-      if (parsed === undefined) this.#files.postpone(file);
-      else this.#files.setContents(file, parsed);
-    });
+    await pMap(
+      read,
+      async (file) => {
+        // The first state is a whole one.
+        const parsed = await this.#reader.read(file, !this.#hasScanned);
+        if (parsed === undefined) this.#files.postpone(file);
+        else this.#files.setContents(file, parsed);
+      },
+      { concurrency: FILE_CALLS },
+    );
     const problems = this.#update();
     this.#hasScanned = true;
     this.#setProblems(boundedProblems([...found.problems, ...problems], MAX_PROBLEMS));

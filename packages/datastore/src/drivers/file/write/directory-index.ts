@@ -1,10 +1,10 @@
 import { promises as fs } from "node:fs";
 import { messageOf } from "@bulrush/base";
 import { type ManifestResource, type Problem, type ResourceId, resourceIdOf } from "@bulrush/convert";
+import pMap from "p-map";
 import type { StoredListRequest } from "../../../api/writer.ts";
 import { compareBytes } from "../../../manifest/compare-bytes.ts";
-import { FILE_CALLS, inParallel } from "../../../manifest/in-parallel.ts";
-import { type FoundFile, listManifestFiles } from "../../../manifest/list-files.ts";
+import { FILE_CALLS, type FoundFile, listManifestFiles } from "../../../manifest/list-files.ts";
 import { type ParsedManifest, parseManifest } from "../../../manifest/parse.ts";
 import { failed } from "../../../manifest/read-file.ts";
 
@@ -57,7 +57,7 @@ export class DirectoryIndex {
     const paths = new Set(files.map(({ path }) => path));
     for (const path of this.#stamps.keys()) if (!paths.has(path)) this.forget(path);
     const changed = files.filter(({ path, stamp }) => this.#stamps.get(path) !== stamp);
-    await inParallel(changed, FILE_CALLS, (file) => this.#read(file));
+    await pMap(changed, (file) => this.#read(file), { concurrency: FILE_CALLS });
   }
 
   /** Of the file when it was read; undefined: it is not there yet. */

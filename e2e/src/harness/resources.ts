@@ -1,0 +1,27 @@
+import { CALICO_V3, type Resource } from "@bulrush/model";
+
+interface PodOptions {
+  readonly namespace: string;
+  readonly name: string;
+  readonly labels: Readonly<Record<string, string>>;
+  readonly node: string;
+  readonly ips: readonly string[];
+  /** A lab listens on these ports inside the pod. */
+  readonly ports?: readonly { readonly containerPort: number; readonly protocol: string }[];
+}
+
+/** A running pod with one container. */
+export function runningPod({ node, ips, ports, ...metadata }: PodOptions): Resource {
+  return {
+    apiVersion: "v1",
+    kind: "Pod",
+    metadata,
+    spec: { nodeName: node, containers: [{ name: "main", ...(ports && { ports }) }] },
+    status: { phase: "Running", podIPs: ips.map((ip) => ({ ip })) },
+  };
+}
+
+/** A cluster-scoped projectcalico.org/v3 resource. */
+export function calico(kind: string, name: string, spec: object, labels: PodOptions["labels"] = {}): Resource {
+  return { apiVersion: CALICO_V3, kind, metadata: { name, labels }, spec };
+}

@@ -1,0 +1,25 @@
+import { createHistogram, importHistogram, type RecordableHistogram } from "node:perf_hooks";
+
+// The pinned Node.js has these functions, but the pinned @types/node does not declare them.
+declare module "perf_hooks" {
+  interface Histogram {
+    export(): Uint8Array;
+  }
+  function importHistogram(data: Uint8Array): RecordableHistogram;
+}
+
+/** Milliseconds, or null if nothing was measured. */
+export type Percentiles = { readonly count: number } & Readonly<Record<"p50" | "p90" | "p99" | "max", number | null>>;
+
+/** Records microseconds, because a histogram holds positive integers. Clock skew can make `ms` negative. */
+export function recordLatency(histogram: RecordableHistogram, ms: number): void {
+  histogram.record(Math.max(1, Math.round(ms * 1000)));
+}
+
+/** Merges the histograms that the worker processes exported. */
+export function percentilesOf(exported: readonly Uint8Array[]): Percentiles {
+  const merged = createHistogram();
+  for (const data of exported) merged.add(importHistogram(data));
+  const at = (percent: number) => (merged.count === 0 ? null : Math.round(merged.percentile(percent) / 100) / 10);
+  return { count: merged.count, p50: at(50), p90: at(90), p99: at(99), max: at(100) };
+}

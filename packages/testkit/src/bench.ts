@@ -1,0 +1,35 @@
+/** `@bulrush/testkit/bench`: a separate entry point without imports, so that it adds nothing to a measured process. */
+
+/** One line of the output of `npm run bench`. */
+export interface BenchRow {
+  readonly bench: string;
+  /** The parameters of the workload. */
+  readonly case: Readonly<Record<string, number | string>>;
+  readonly metric: string;
+  readonly value: number;
+  readonly unit: string;
+  /** A baseline measured in the same run, such as the same work done by a system tool. */
+  readonly floor?: number;
+  /** Calico's result, scaled to this machine. */
+  readonly reference?: number;
+  /** value / reference, or value / floor if there is no reference. */
+  readonly ratio?: number;
+  /** Upper bound of the ratio if there is one, otherwise of the value. */
+  readonly limit?: number;
+}
+
+/** The upper median; NaN for an empty list. */
+export function median(values: readonly number[]): number {
+  return values.toSorted((a, b) => a - b)[values.length >> 1] ?? Number.NaN;
+}
+
+/** Rounds to four significant digits. */
+export function digits(value: number): number {
+  return Number(value.toPrecision(4));
+}
+
+/** User and system CPU time of all threads, since the process started or since an earlier `process.cpuUsage()`. */
+export function cpuMs(since?: NodeJS.CpuUsage): number {
+  const { user, system } = process.cpuUsage(since);
+  return (user + system) / 1000;
+}
