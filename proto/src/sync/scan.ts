@@ -34,10 +34,10 @@ class Scanner {
   #position = 0;
   #containersLeft: number;
   #depth = 0;
-  readonly #left = new Int32Array(MAX_DEPTH + 1);
-  readonly #kind = new Uint8Array(MAX_DEPTH + 1);
-  /** Fields of each record id; -1 while it is not defined. */
-  #recordFields: Int16Array | undefined;
+  readonly #left: number[] = [1];
+  readonly #kind: number[] = [ITEMS];
+  /** The field count of each record ID that has been defined. */
+  readonly #recordFields: number[] = [];
 
   constructor(body: Uint8Array) {
     this.#body = body;
@@ -46,7 +46,6 @@ class Scanner {
   }
 
   run(): void {
-    this.#left[0] = 1;
     for (;;) {
       const left = this.#left[this.#depth] as number;
       if (left === 0) {
@@ -142,14 +141,13 @@ class Scanner {
     if (fields > MAX_RECORD_FIELDS) throw this.#tooBig(`A record has ${fields} fields`, MAX_RECORD_FIELDS);
     this.#spend(DEFINITION_COST);
     for (let i = 0; i < fields; i++) this.#string();
-    this.#recordFields ??= new Int16Array(RECORD_ID_COUNT).fill(-1);
     this.#recordFields[id] = fields;
     this.#open(ITEMS, fields);
   }
 
   #fieldsOf(token: number): number {
-    const fields = this.#recordFields?.[token - RECORD_ID_MIN] ?? -1;
-    if (fields < 0) throw this.#malformed(`Record id ${token} is not defined`);
+    const fields = this.#recordFields[token - RECORD_ID_MIN];
+    if (fields === undefined) throw this.#malformed(`Record id ${token} is not defined`);
     return fields;
   }
 

@@ -11,9 +11,10 @@ import { SnapshotCache, type SnapshotCacheOptions } from "./snapshot-cache.ts";
 
 const numRuns = process.env["BULRUSH_LONG_TESTS"] === "1" ? 20_000 : 200;
 
-const CANDIDATES = Array.from({ length: 40_000 }, (_, i) => `k${i}`);
-/** The last four share a leaf of the trie. */
-const PATHS = [...CANDIDATES.slice(0, 8), ...CANDIDATES.filter((path) => bucketOf(path, 4096) === 7).slice(0, 4)];
+const CANDIDATES = Array.from({ length: 10_000 }, (_, i) => `k${i}`);
+const SAME_LEAF = CANDIDATES.filter((path) => bucketOf(path, 1024) === 7).slice(0, 4);
+const SAME_HASH = ["k393922736", "k399822391"];
+const PATHS = [...CANDIDATES.slice(0, 6), ...SAME_LEAF, ...SAME_HASH];
 
 const updates = fc.array(
   fc

@@ -48,8 +48,9 @@ export class Snapshot {
       const updateType = value === undefined ? "deleted" : position.entry === undefined ? "new" : "updated";
       const bytes = OBJECT_BYTES + heapBytes(path) + heapBytes(revision) + heapBytes(value);
       const delta: Entry = { path, value, revision, updateType, bytes };
-      root = replace(position, value === undefined ? undefined : delta);
-      unsharedBytes += replacedBytes(position) + (value === undefined ? bytes : 0);
+      const entry = value === undefined ? undefined : delta;
+      root = replace(position, entry);
+      unsharedBytes += replacedBytes(position, entry) + (entry === undefined ? bytes : 0);
       deltas.push(delta);
     }
     return { snapshot: new Snapshot(root), deltas, unsharedBytes };
@@ -74,7 +75,8 @@ function heapBytes(value: unknown, depth = 0): number {
   if (Array.isArray(value)) {
     for (const item of value) bytes += FIELD_BYTES + heapBytes(item, depth + 1);
   } else if (value instanceof Map) {
-    for (const [key, item] of value) bytes += MAP_ENTRY_BYTES + heapBytes(key) + heapBytes(item, depth + 1);
+    for (const key of value.keys()) bytes += MAP_ENTRY_BYTES + heapBytes(key, depth + 1);
+    for (const item of value.values()) bytes += heapBytes(item, depth + 1);
   } else {
     for (const name in value) bytes += FIELD_BYTES + heapBytes((value as Record<string, unknown>)[name], depth + 1);
   }

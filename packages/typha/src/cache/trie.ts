@@ -27,20 +27,24 @@ interface Branch extends Totals {
 
 interface Leaf extends Totals {
   readonly entries: readonly Entry[];
+  /** The path hash of each entry, so that a lookup does not compare long paths with common prefixes. */
+  readonly hashes: readonly number[];
 }
 
 /** Invariant: every leaf is at depth {@link DEPTH}. */
 export type TrieNode = Branch | Leaf;
 
-/** At least the 10 bits of the protocol's finest buckets. With 100,000 keys, a leaf has about 25 entries. */
-const DEPTH = 12;
+/** The leaves are the protocol's 1,024 finest buckets. */
+const DEPTH = 10;
+/** The first bit of a hash. Hashes have 30 bits, which V8 stores without boxing. */
+const TOP_BIT = 1 << 29;
 const NODE_BYTES = 56;
 const POINTER_BYTES = 8;
 
 export const EMPTY_TRIE: TrieNode = emptyNode(DEPTH);
 
 function emptyNode(height: number): TrieNode {
-  if (height === 0) return { size: 0, bytes: 0, entries: [] };
+  if (height === 0) return { size: 0, bytes: 0, entries: [], hashes: [] };
   const child = emptyNode(height - 1);
   return { size: 0, bytes: 0, left: child, right: child };
 }
@@ -50,36 +54,48 @@ export interface Position {
   readonly root: TrieNode;
   readonly hash: number;
   readonly leaf: Leaf;
+  /** The index of the entry in the leaf, or the index at which to add it. */
+  readonly index: number;
   /** Undefined if the path does not exist. */
   readonly entry: Entry | undefined;
 }
 
 export function locate(root: TrieNode, path: string): Position {
-  const hash = bucketOf(path, 1 << DEPTH);
+  const hash = bucketOf(path, 2 * TOP_BIT);
   let node = root;
-  for (let bit = 1 << (DEPTH - 1); "left" in node; bit >>= 1) node = (hash & bit) === 0 ? node.left : node.right;
-  return { root, hash, leaf: node, entry: node.entries.find((entry) => entry.path === path) };
+  for (let bit = TOP_BIT; "left" in node; bit >>= 1) node = (hash & bit) === 0 ? node.left : node.right;
+  const { entries, hashes } = node;
+  let index = 0;
+  while (index < hashes.length && (hashes[index] !== hash || entries[index]?.path !== path)) index++;
+  return { root, hash, leaf: node, index, entry: entries[index] };
 }
 
 /** Returns a new root that has `entry` at the position. Undefined deletes the path. */
-export function replace({ root, hash, leaf, entry: previous }: Position, entry: Entry | undefined): TrieNode {
-  const index = previous === undefined ? leaf.size : leaf.entries.indexOf(previous);
-  const entries = entry === undefined ? leaf.entries.toSpliced(index, 1) : leaf.entries.toSpliced(index, 1, entry);
+export function replace({ root, hash, leaf, index, entry: previous }: Position, entry: Entry | undefined): TrieNode {
+  let { entries, hashes } = leaf;
+  if (entry === undefined) {
+    entries = entries.toSpliced(index, 1);
+    hashes = hashes.toSpliced(index, 1);
+  } else {
+    entries = entries.toSpliced(index, 1, entry);
+    if (previous === undefined) hashes = hashes.toSpliced(index, 0, hash);
+  }
   const addedBytes = (entry?.bytes ?? 0) - (previous?.bytes ?? 0);
   const copy = (node: TrieNode, bit: number): TrieNode => {
     const size = node.size + entries.length - leaf.size;
     const bytes = node.bytes + addedBytes;
-    if ("entries" in node) return { size, bytes, entries };
+    if ("entries" in node) return { size, bytes, entries, hashes };
     return (hash & bit) === 0
       ? { size, bytes, left: copy(node.left, bit >> 1), right: node.right }
       : { size, bytes, left: node.left, right: copy(node.right, bit >> 1) };
   };
-  return copy(root, 1 << (DEPTH - 1));
+  return copy(root, TOP_BIT);
 }
 
 /** Estimates the memory that only the previous version references after {@link replace}. */
-export function replacedBytes({ leaf, entry }: Position): number {
-  return (DEPTH + 2) * NODE_BYTES + leaf.size * POINTER_BYTES + (entry?.bytes ?? 0);
+export function replacedBytes({ leaf, entry: previous }: Position, entry: Entry | undefined): number {
+  const copiedArrays = previous !== undefined && entry !== undefined ? 1 : 2;
+  return (DEPTH + 1) * NODE_BYTES + copiedArrays * (NODE_BYTES + leaf.size * POINTER_BYTES) + (previous?.bytes ?? 0);
 }
 
 /** Appends all entries of a subtree to `out`, in hash order. */
