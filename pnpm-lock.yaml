@@ -655,6 +655,9 @@ importers:
         specifier: 8.23.0
         version: 8.23.0
     devDependencies:
+      '@bulrush/sync-client':
+        specifier: workspace:*
+        version: link:../sync-client
       '@bulrush/testkit':
         specifier: workspace:*
         version: link:../testkit

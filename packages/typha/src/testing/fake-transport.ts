@@ -16,6 +16,8 @@ export class FakeTransport implements Transport {
   #waiting: (() => void) | undefined = undefined;
   readonly #received: string[] = [];
   readonly messages: ServerMessage[] = [];
+  /** The same messages as received, without their WebSocket headers. */
+  readonly frames: Buffer[] = [];
   closed = false;
 
   constructor(peer: string) {
@@ -88,7 +90,9 @@ export class FakeTransport implements Transport {
   }
 
   #take(bytes: Buffer): void {
-    for (const message of splitFrames(bytes)) {
+    for (const frame of splitFrames(bytes)) {
+      const message = decodeServerMessage(frame);
+      this.frames.push(frame);
       this.messages.push(message);
       this.#received.push(formatReceived(message));
     }
@@ -103,17 +107,17 @@ export class FakeTransport implements Transport {
 }
 
 /** Reads a row of unmasked websocket frames (RFC 6455 section 5.2). */
-function splitFrames(bytes: Buffer): ServerMessage[] {
-  const messages: ServerMessage[] = [];
+function splitFrames(bytes: Buffer): Buffer[] {
+  const frames: Buffer[] = [];
   for (let at = 0; at < bytes.length; ) {
     const short = bytes.readUInt8(at + 1);
     const header = short < 126 ? 2 : short === 126 ? 4 : 10;
     const length =
       short < 126 ? short : short === 126 ? bytes.readUInt16BE(at + 2) : Number(bytes.readBigUInt64BE(at + 2));
-    messages.push(decodeServerMessage(bytes.subarray(at + header, at + header + length)));
+    frames.push(bytes.subarray(at + header, at + header + length));
     at += header + length;
   }
-  return messages;
+  return frames;
 }
 
 /** A message in a line, without what changes from run to run. */

@@ -1,6 +1,6 @@
-import { frameMessage } from "@bulrush/proto";
 import { createMetrics, type Metrics, silentLogger } from "@bulrush/service";
 import type { ManualClock } from "@bulrush/testkit";
+import { createFrameEncoder } from "../cache/frames.ts";
 import { SnapshotCache } from "../cache/snapshot-cache.ts";
 import { createServerMetrics } from "../server/server-metrics.ts";
 import { DEFAULT_SERVER_SETTINGS } from "../server/settings.ts";
@@ -10,11 +10,13 @@ import { SyncServer } from "../server/sync-server.ts";
 export function memoryServer(
   clock: ManualClock,
   {
+    epoch = "e",
     metrics = createMetrics(),
     yieldTurn = () => new Promise((resolve) => setImmediate(resolve)),
     upstreamAgeMs = () => 0,
     namePeers = () => [],
   }: {
+    readonly epoch?: string;
     readonly metrics?: Metrics;
     readonly yieldTurn?: () => Promise<void>;
     readonly upstreamAgeMs?: () => number;
@@ -23,9 +25,9 @@ export function memoryServer(
 ): { readonly cache: SnapshotCache; readonly server: SyncServer } {
   const cache = new SnapshotCache({
     syncer: "felix",
-    epoch: "e",
+    epoch,
     nowMs: clock.nowMs(),
-    encodeFrame: frameMessage,
+    encodeFrame: createFrameEncoder(() => 0),
     yieldTurn,
   });
   const server = new SyncServer({
