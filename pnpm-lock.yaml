@@ -260,9 +260,6 @@ importers:
       '@bulrush/proto':
         specifier: workspace:*
         version: link:../../proto
-      '@bulrush/typha':
-        specifier: workspace:*
-        version: link:../typha
       esbuild:
         specifier: 0.28.2
         version: 0.28.2
@@ -342,9 +339,6 @@ importers:
       '@bulrush/sync-client':
         specifier: workspace:*
         version: link:../sync-client
-      '@bulrush/typha':
-        specifier: workspace:*
-        version: link:../typha
       '@kubernetes/client-node':
         specifier: 2.0.1
         version: 2.0.1(bare-buffer@3.7.3)(supports-color@7.2.0)
@@ -358,6 +352,9 @@ importers:
       '@bulrush/testkit':
         specifier: workspace:*
         version: link:../testkit
+      '@bulrush/typha':
+        specifier: workspace:*
+        version: link:../typha
 
   packages/dataplane:
     dependencies:

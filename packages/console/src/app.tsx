@@ -1,4 +1,4 @@
-import type { StatusView } from "@bulrush/typha";
+import type { StatusView } from "@bulrush/proto/admin";
 import type { JSX } from "preact";
 import { useEffect, useRef } from "preact/hooks";
 import { usePolled } from "./data/use-polled.ts";

@@ -61,6 +61,7 @@ const listener = new SyncListener({
   onAccepted: (transport, deadlineMs) => server.accept(transport, deadlineMs),
   onRefused: (transport, reason) => server.refuse(transport, "identity", reason),
 });
+listener.start();
 
 async function fill(): Promise<void> {
   for (let i = 0; i < workload.keys; i += 100) await feeder.onUpdates(workload.fill(i, 100));

@@ -9,7 +9,7 @@ import { DatastoreError, openDatastore } from "@bulrush/datastore";
 import type { SyncerType } from "@bulrush/proto";
 import { createMetrics, HealthAggregator, type Metrics } from "@bulrush/service";
 import { type RecordingLogger, recordingLogger, tempDirectory, testRandom } from "@bulrush/testkit";
-import type { CachesView, ClientsView, StatusView } from "./admin/views.ts";
+import type { CachesView, ClientsView, StatusView } from "@bulrush/proto/admin";
 import { loadTyphaConfig, RANDOM_PORT } from "./config/load-typha-config.ts";
 import { createTypha, type Typha, type TyphaDependencies } from "./create-typha.ts";
 import { certificateFile, clientTls, dial, testHello } from "./testing/websocket-client.ts";

@@ -1,3 +1,4 @@
+import pMap from "p-map";
 import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { must, systemClock } from "@bulrush/base";
@@ -9,11 +10,11 @@ import {
   openDatastoreWriter,
 } from "@bulrush/datastore";
 import { CALICO_V3 } from "@bulrush/model";
+import type { StatusView } from "@bulrush/proto/admin";
 import { createMetrics, HealthAggregator, silentLogger } from "@bulrush/service";
 import { createSyncClient, type ServerAddress, type SyncClient } from "@bulrush/sync-client";
 import { ManualClock, testRandom, waitFor } from "@bulrush/testkit";
-import { createTypha, loadTyphaConfig, RANDOM_PORT, type StatusView, type Typha } from "@bulrush/typha";
-import pMap from "p-map";
+import { createTypha, loadTyphaConfig, RANDOM_PORT, type Typha } from "@bulrush/typha";
 import type { KubeObject } from "../../harness/kube/kube-admin.ts";
 import { KubeServer } from "../../harness/kube/kube-server.ts";
 import { FABRIC_ADDRESS } from "../../harness/lab/network.ts";

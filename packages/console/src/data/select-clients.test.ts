@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { ClientView } from "@bulrush/typha";
+import type { ClientView } from "@bulrush/proto/admin";
 import { behindOf, type ClientChoice, selectClients } from "./select-clients.ts";
 
 function client(hostname: string, over: Partial<ClientView> = {}): ClientView {

@@ -1,5 +1,5 @@
 import { compareStrings } from "@bulrush/base";
-import type { ClientView } from "@bulrush/typha";
+import type { ClientView } from "@bulrush/proto/admin";
 
 /** Columns by which clients can be ordered. */
 export type ClientOrder = "node" | "stream" | "version" | "behind" | "lag" | "connected" | "bytes";

@@ -1,4 +1,4 @@
-import type { ClientsView, ClientView } from "@bulrush/typha";
+import type { ClientsView, ClientView } from "@bulrush/proto/admin";
 import type { JSX } from "preact";
 import { useMemo, useState } from "preact/hooks";
 import { bytesText, countText, durationText } from "../data/format.ts";

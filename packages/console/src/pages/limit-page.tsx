@@ -1,4 +1,4 @@
-import type { LimitForecast, StatusView } from "@bulrush/typha";
+import type { LimitForecast, StatusView } from "@bulrush/proto/admin";
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { countText } from "../data/format.ts";
@@ -102,7 +102,8 @@ function WhatIf({ status }: { readonly status: StatusView }): JSX.Element {
   const [problem, setProblem] = useState<string>();
   useEffect(() => {
     const abort = new AbortController();
-    fetchJson<LimitForecast>(`/api/v1/forecast?${new URLSearchParams(inputs)}`, abort.signal).then(
+    const query = new URLSearchParams(Object.entries(inputs).filter(([, value]) => value !== ""));
+    fetchJson<LimitForecast>(`/api/v1/forecast?${query}`, abort.signal).then(
       (answer) => {
         setForecast(answer);
         setProblem(undefined);

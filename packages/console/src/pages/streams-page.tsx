@@ -1,4 +1,4 @@
-import type { CachesView, CacheView } from "@bulrush/typha";
+import type { CachesView, CacheView } from "@bulrush/proto/admin";
 import type { JSX } from "preact";
 import { bytesText, countText, durationText } from "../data/format.ts";
 import { usePolled } from "../data/use-polled.ts";

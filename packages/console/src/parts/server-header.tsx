@@ -1,4 +1,4 @@
-import type { StatusView } from "@bulrush/typha";
+import type { StatusView } from "@bulrush/proto/admin";
 import type { JSX } from "preact";
 import { countText } from "../data/format.ts";
 import type { Polled } from "../data/use-polled.ts";

@@ -1,4 +1,4 @@
-import type { CachesView, ClientsView, ClientView, StatusView } from "@bulrush/typha";
+import type { CachesView, ClientsView, ClientView, StatusView } from "@bulrush/proto/admin";
 import type { AdminClient } from "./admin-client.ts";
 
 /** A stream, and the Typha that it belongs to. */

@@ -1,6 +1,6 @@
 import { printable } from "@bulrush/base";
 import { problemText } from "@bulrush/proto";
-import type { ClientView, NodesView } from "@bulrush/typha";
+import type { ClientView, NodesView } from "@bulrush/proto/admin";
 
 /** The most names in one list, and the most nodes whose problems are printed. */
 const MAX_NAMES = 20;

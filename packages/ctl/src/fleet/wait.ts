@@ -1,7 +1,7 @@
 import { sleep, systemClock } from "@bulrush/base";
 import { plainValue, type Update } from "@bulrush/model";
 import { hashValue } from "@bulrush/proto";
-import type { ClientsView, CompareAnswer, ComparedKV, CompareQuestion, NodesView } from "@bulrush/typha";
+import type { ClientsView, CompareResponse, ComparedKV, CompareRequest, NodesView } from "@bulrush/proto/admin";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { usageError } from "../errors.ts";
@@ -109,7 +109,7 @@ function withoutStoreFields(resource: unknown): unknown {
 }
 
 /** Parts that the admin API takes. */
-function* questionsOf(kvs: readonly ComparedKV[]): Generator<CompareQuestion> {
+function* questionsOf(kvs: readonly ComparedKV[]): Generator<CompareRequest> {
   let part: ComparedKV[] = [];
   let characters = 0;
   for (const kv of kvs) {
@@ -133,7 +133,7 @@ async function stateOf(admin: AdminClient, kvs: readonly ComparedKV[], since: Si
   const differing: string[] = [];
   let [epoch, sequence] = ["", 0];
   for (const question of questionsOf(kvs)) {
-    const answer = await admin.post<CompareAnswer>("/api/v1/compare", question);
+    const answer = await admin.post<CompareResponse>("/api/v1/compare", question);
     differing.push(...answer.differing);
     ({ epoch, sequence } = answer);
   }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { test, type TestContext } from "node:test";
-import { connectionLimit, type LimitForecast } from "@bulrush/typha";
+import { connectionLimit, type LimitForecast } from "@bulrush/proto/admin";
 import { seededRandom } from "@bulrush/base";
 import { runCli } from "../testing/run-cli.ts";
 

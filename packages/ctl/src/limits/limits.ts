@@ -1,4 +1,4 @@
-import { type ForecastInputs, forecastLimit, type LimitBasis, type LimitForecast } from "@bulrush/typha";
+import { type ForecastInputs, forecastLimit, type LimitBasis, type LimitForecast } from "@bulrush/proto/admin";
 import { ADMIN_OPTIONS, adminClients } from "../fleet/admin-client.ts";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
@@ -59,7 +59,7 @@ async function runLimits(args: Arguments, io: CommandIo): Promise<number> {
   const inputs = readInputs(args, live);
   const forecast = forecastLimit(inputs);
   if (format !== "text") {
-    await printValue(io.out, format, { ...forecast, mean: forecast.mean ?? null, ratio: forecast.ratio ?? null });
+    await printValue(io.out, format, forecast);
     return 0;
   }
   await io.out.write(textOf(inputs, forecast));
@@ -101,8 +101,8 @@ function textOf({ typhas }: ForecastInputs, { limit, reason, connections, mean, 
   const rows: readonly (readonly [string, string])[] = [
     ["limit", `${limit} connections a Typha (${reason})`],
     ["in all", `${connections} connections on ${typhas} Typhas`],
-    ...(mean === undefined ? [] : [["mean", `${mean.toFixed(1)} a Typha`] as const]),
-    ...(ratio === undefined ? [] : [["slack", `a Typha may have ${ratio.toFixed(2)} times the mean`] as const]),
+    ...(mean === null ? [] : [["mean", `${mean.toFixed(1)} a Typha`] as const]),
+    ...(ratio === null ? [] : [["slack", `a Typha may have ${ratio.toFixed(2)} times the mean`] as const]),
   ];
   return rows.map(([name, value]) => `${name.padEnd(8)}${value}\n`).join("");
 }

@@ -1,4 +1,4 @@
-import type { StatusView } from "@bulrush/typha";
+import type { StatusView } from "@bulrush/proto/admin";
 import { inputError } from "../errors.ts";
 import type { AdminClient } from "../fleet/admin-client.ts";
 

@@ -1,18 +1,17 @@
 import assert from "node:assert/strict";
-import { readFileSync, writeFileSync } from "node:fs";
+import { copyFileSync, writeFileSync } from "node:fs";
 import { get, type IncomingHttpHeaders, type IncomingMessage, request } from "node:http";
 import { get as getSecure } from "node:https";
 import { join } from "node:path";
 import { test } from "node:test";
 import { connect, type ConnectionOptions } from "node:tls";
-import { hasCode } from "@bulrush/base";
+import { must, systemClock } from "@bulrush/base";
 import { decodeServerMessage, type KV, type ServerMessage } from "@bulrush/proto";
-import { tempDirectory } from "@bulrush/testkit";
+import { assertGolden, recordingLogger, tempDirectory } from "@bulrush/testkit";
 import { certificateFile, clientTls } from "../testing/websocket-client.ts";
 import { type AdminApiOptions, serveAdminApi } from "./admin-api.ts";
-import { readConsole } from "./console-files.ts";
 import type { SnapshotView } from "./snapshot-body.ts";
-import type { StatusView } from "./views.ts";
+import type { StatusView } from "@bulrush/proto/admin";
 
 const STATUS: StatusView = {
   name: "typha-1",
@@ -49,7 +48,9 @@ const OPTIONS: AdminApiOptions = {
       : undefined,
   snapshot: (syncer) =>
     syncer === "felix" ? { epoch: "e", sequence: 7, status: "in-sync", kvs: SOME_KVS } : undefined,
-  console: undefined,
+  consoleDir: "",
+  clock: systemClock(),
+  logger: recordingLogger(),
 };
 
 const TLS = {
@@ -58,6 +59,11 @@ const TLS = {
   caFile: certificateFile("ca.crt"),
   clientRule: { commonName: "typha-client" },
 };
+
+async function serve(options: AdminApiOptions) {
+  const server = must(serveAdminApi(options), "the admin server");
+  return { ...server, address: await server.listening };
+}
 
 interface Answer {
   readonly code: number;
@@ -75,7 +81,7 @@ function fetchJson(port: number, path: string, headers: Readonly<Record<string, 
 }
 
 test("serveAdminApi() serves clients, caches and status as JSON on loopback", async () => {
-  const api = await serveAdminApi(OPTIONS);
+  const api = await serve(OPTIONS);
   const { port } = api.address;
   assert.deepEqual(await fetchJson(port, "/api/v1/clients"), { code: 200, body: { clients: [] } });
   assert.deepEqual(await fetchJson(port, "/api/v1/caches"), { code: 200, body: { caches: [] } });
@@ -85,29 +91,29 @@ test("serveAdminApi() serves clients, caches and status as JSON on loopback", as
 });
 
 test("serveAdminApi() refuses a Host header that is not this machine, as a rebound name would send", async () => {
-  const api = await serveAdminApi(OPTIONS);
+  const api = await serve(OPTIONS);
   const { port } = api.address;
   assert.equal((await fetchJson(port, "/api/v1/status", { host: `evil.example:${port}` })).code, 403);
   assert.equal((await fetchJson(port, "/api/v1/status", { host: `localhost:${port}` })).code, 200);
   await api.close();
 });
 
-test("serveAdminApi() is not served to others without TLS", async () => {
-  await assert.rejects(serveAdminApi({ ...OPTIONS, host: "0.0.0.0" }), (error) => hasCode(error, "TYPHA_ADMIN_LISTEN"));
+test("serveAdminApi() refuses to serve a non-loopback address without TLS", () => {
+  const logger = recordingLogger();
+  assert.equal(serveAdminApi({ ...OPTIONS, host: "0.0.0.0", logger }), undefined);
+  assert.match(logger.records[0]?.message ?? "", /configure TLS/);
 });
 
-test("serveAdminApi() names the port that is taken", async () => {
-  const api = await serveAdminApi(OPTIONS);
-  await assert.rejects(serveAdminApi({ ...OPTIONS, port: api.address.port }), (error) => {
-    assert.ok(hasCode(error, "TYPHA_ADMIN_LISTEN"));
-    assert.match(String(error), new RegExp(`port ${api.address.port}`));
-    return true;
-  });
-  await api.close();
+test("proto/openapi.json matches the served document (BULRUSH_REWRITE=1 regenerates it)", async (t) => {
+  const api = await serve(OPTIONS);
+  t.after(() => api.close());
+  const { code, body } = await fetchJson(api.address.port, "/api/v1/openapi.json");
+  assert.equal(code, 200, JSON.stringify(body));
+  assertGolden(new URL("../../../../proto/openapi.json", import.meta.url), `${JSON.stringify(body, null, 2)}\n`);
 });
 
 test("serveAdminApi() wants a client certificate of the CA elsewhere than on loopback", async () => {
-  const api = await serveAdminApi({ ...OPTIONS, host: "0.0.0.0", tls: TLS });
+  const api = await serve({ ...OPTIONS, host: "0.0.0.0", tls: TLS });
   const status = (tls: ConnectionOptions): Promise<number> =>
     new Promise((resolve, reject) => {
       const options = { port: api.address.port, host: "127.0.0.1", path: "/api/v1/status", agent: false, ...tls };
@@ -133,7 +139,7 @@ function post(port: number, body: string): Promise<Answer> {
 }
 
 test("serveAdminApi() compares KVs with a stream, and says what is wrong with a question", async () => {
-  const api = await serveAdminApi(OPTIONS);
+  const api = await serve(OPTIONS);
   const { port } = api.address;
   const ask = (syncer: unknown, kvs: unknown): Promise<Answer> => post(port, JSON.stringify({ syncer, kvs }));
   assert.deepEqual(await ask("felix", [{ path: "/a", hash: "x" }]), {
@@ -167,7 +173,7 @@ function fetchRaw(port: number, path: string): Promise<RawAnswer> {
 }
 
 test("serveAdminApi() gives a stream's snapshot as frames that are not compressed", async () => {
-  const api = await serveAdminApi(OPTIONS);
+  const api = await serve(OPTIONS);
   const { code, headers, body } = await fetchRaw(api.address.port, "/api/v1/snapshot/felix");
   assert.equal(code, 200);
   assert.deepEqual(
@@ -216,7 +222,7 @@ function beginSnapshot(port: number): Promise<IncomingMessage> {
 }
 
 test("serveAdminApi() gives two snapshots at a time, and the next when one is read or left", async () => {
-  const api = await serveAdminApi({ ...OPTIONS, snapshot: () => LARGE });
+  const api = await serve({ ...OPTIONS, snapshot: () => LARGE });
   const begin = (): Promise<IncomingMessage> => beginSnapshot(api.address.port);
   const [first, second] = [await begin(), await begin()];
   const third = await begin();
@@ -237,7 +243,7 @@ test("serveAdminApi() gives two snapshots at a time, and the next when one is re
 test("serveAdminApi() cuts readers of a snapshot who do not read, and gives others their places", {
   timeout: 300_000,
 }, async (t) => {
-  const api = await serveAdminApi({ ...OPTIONS, snapshot: () => LARGE, stalledReaderMs: 1000 });
+  const api = await serve({ ...OPTIONS, snapshot: () => LARGE, stalledReaderMs: 1000 });
   t.after(() => api.close());
   const { port } = api.address;
   const stalled = [await beginSnapshot(port), await beginSnapshot(port)];
@@ -258,7 +264,7 @@ test("serveAdminApi() cuts readers of a snapshot who do not read, and gives othe
 });
 
 test("serveAdminApi() says what the limit would be, as the server works it out", async () => {
-  const api = await serveAdminApi(OPTIONS);
+  const api = await serve(OPTIONS);
   const ask = (query: string): Promise<Answer> => fetchJson(api.address.port, `/api/v1/forecast?${query}`);
   // 4 * (1 + floor(1.2 * 1000 / 6)) is 804.
   const { code, body } = await ask("typhas=7&nodes=1000");
@@ -267,12 +273,12 @@ test("serveAdminApi() says what the limit would be, as the server works it out",
   assert.equal(Math.round(Number(mean)), 571);
   assert.equal(((await ask("typhas=3&nodes=1000&lower=5000")).body as { limit: number }).limit, 5000);
   const bad: readonly (readonly [string, RegExp])[] = [
-    ["nodes=3", /typhas is needed/],
-    ["typhas=1&nodes=-3", /nodes is not a whole number from 0/],
-    ["typhas=1&nodes=3&lower=0", /lower is not a whole number from 1/],
-    ["typhas=1&nodes=3&basis=guess", /basis is neither/],
-    ["typhas=1&nodes=3&basis=observed", /connections is needed/],
-    ["typhas=1&typhas=2&nodes=3", /typhas is not/],
+    ["nodes=3", /typhas: required/],
+    ["typhas=1&nodes=-3", /nodes: must be an integer from 0/],
+    ["typhas=1&nodes=3&lower=0", /lower: must be an integer from 1/],
+    ["typhas=1&nodes=3&basis=guess", /basis: .*formula/],
+    ["typhas=1&nodes=3&basis=observed", /connections: required/],
+    ["typhas=1&typhas=2&nodes=3", /typhas: must be/],
   ];
   for (const [query, message] of bad) {
     const answer = await ask(query);
@@ -282,19 +288,19 @@ test("serveAdminApi() says what the limit would be, as the server works it out",
   await api.close();
 });
 
-test("serveAdminApi() serves the console that it is given, which may load nothing from elsewhere", async () => {
-  const none = await serveAdminApi(OPTIONS);
+test("serveAdminApi() serves the console that it is given, which may load nothing from elsewhere", async (t) => {
+  const none = await serve(OPTIONS);
   const without = await fetchRaw(none.address.port, "/");
   assert.deepEqual([without.code, String(without.body).includes("TYPHA_CONSOLEDIR")], [404, true]);
   await none.close();
   const directory = tempDirectory();
-  assert.throws(() => readConsole(directory), /index\.html/);
   for (const name of ["index.html", "console.css", "console.js", "graph-worker.js"])
     writeFileSync(join(directory, name), `the ${name}`);
-  const api = await serveAdminApi({ ...OPTIONS, console: readConsole(directory) });
+  const api = await serve({ ...OPTIONS, consoleDir: directory });
+  t.after(() => api.close());
   for (const [path, name, type] of [
     ["/", "index.html", /^text\/html/],
-    ["/console.js", "console.js", /^text\/javascript/],
+    ["/console.js", "console.js", /^(text|application)\/javascript/],
     ["/console.css", "console.css", /^text\/css/],
   ] as const) {
     const { code, headers, body } = await fetchRaw(api.address.port, path);
@@ -302,12 +308,24 @@ test("serveAdminApi() serves the console that it is given, which may load nothin
     assert.match(String(headers["content-type"]), type);
     assert.match(String(headers["content-security-policy"]), /default-src 'none'/);
   }
-  assert.equal((await fetchRaw(api.address.port, "/../package.json")).code, 404);
-  await api.close();
+  assert.equal((await fetchRaw(api.address.port, "/../package.json")).code, 403);
 });
 
-test("serveAdminApi() serves new connections with the certificates that it is given", async () => {
-  const api = await serveAdminApi({ ...OPTIONS, host: "0.0.0.0", tls: TLS });
+test("serveAdminApi() reloads certificates, unless the new ones are expired or malformed", async () => {
+  const directory = tempDirectory();
+  const tls = {
+    ...TLS,
+    keyFile: join(directory, "key"),
+    certFile: join(directory, "crt"),
+    caFile: join(directory, "ca"),
+  };
+  const install = (pair: string): void => {
+    copyFileSync(certificateFile(`${pair}.key`), tls.keyFile);
+    copyFileSync(certificateFile(`${pair}.crt`), tls.certFile);
+    copyFileSync(TLS.caFile, tls.caFile);
+  };
+  install("server");
+  const api = await serve({ ...OPTIONS, host: "0.0.0.0", tls });
   const shown = (): Promise<string> =>
     new Promise((resolve, reject) => {
       const socket = connect({ port: api.address.port, host: "127.0.0.1", ...clientTls("client-cn") }, () => {
@@ -317,8 +335,12 @@ test("serveAdminApi() serves new connections with the certificates that it is gi
       socket.on("error", reject);
     });
   const before = await shown();
-  const read = (name: string): Buffer => readFileSync(certificateFile(name));
-  api.useCertificates({ key: read("client-both.key"), cert: read("client-both.crt"), ca: read("ca.crt") });
+  install("client-expired");
+  assert.equal(await shown(), before);
+  install("client-both");
+  writeFileSync(tls.caFile, "malformed");
+  assert.equal(await shown(), before);
+  install("client-both");
   assert.notEqual(await shown(), before);
   await api.close();
 });

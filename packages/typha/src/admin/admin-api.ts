@@ -1,163 +1,153 @@
-import { readFileSync } from "node:fs";
-import { type AddressInfo, isIPv4 } from "node:net";
-import { Server as SecureServer } from "node:tls";
-import fastify, { type FastifyInstance } from "fastify";
-import { messageOf } from "@bulrush/base";
-import { TyphaError } from "../errors.ts";
-import type { SyncTlsSettings, TlsFiles } from "../server/tls-material.ts";
-import { forecastLimit } from "../rebalance/limit-forecast.ts";
-import { CONSOLE_HEADERS, type ConsoleFile } from "./console-files.ts";
-import { type CompareAnswer, type CompareQuestion, MAX_COMPARED, parseCompareQuestion } from "./compare.ts";
-import { parseForecastQuestion } from "./forecast-question.ts";
+import { existsSync } from "node:fs";
+import { isIPv4 } from "node:net";
+import { resolve } from "node:path";
+import type { Clock } from "@bulrush/base";
+import {
+  type CachesView,
+  type ClientsView,
+  type CompareRequest,
+  type CompareResponse,
+  forecastLimit,
+  type NodesView,
+  ROUTES,
+  type StatusView,
+} from "@bulrush/proto/admin";
+import { type HttpServerHandle, type Logger, serveHttp } from "@bulrush/service";
+import { createHttpApp, type HttpApp, requestListener } from "../server/http-app.ts";
+import type { SyncTlsSettings } from "../server/tls-material.ts";
 import { snapshotBody, type SnapshotView } from "./snapshot-body.ts";
-import type { CachesView, ClientsView, NodesView, StatusView } from "./views.ts";
 
-export interface AdminApiOptions {
-  readonly host: string;
-  /** 0: any free port. */
-  readonly port: number;
-  /** Needed to serve on anything but loopback: the key and CA of the sync port; clients must have a certificate. */
-  readonly tls: SyncTlsSettings | undefined;
-  /** May fail: then the answer is HTTP 500. */
-  readonly clients: () => ClientsView | Promise<ClientsView>;
-  readonly caches: () => CachesView | Promise<CachesView>;
-  readonly nodes: () => NodesView;
+/** The data behind the admin API. `compare` and `snapshot` return undefined for an unknown syncer type. */
+export interface AdminViews {
   readonly status: () => StatusView;
-  /** undefined: there is no such stream. */
-  readonly compare: (question: CompareQuestion) => CompareAnswer | undefined;
-  /** undefined: there is no such stream. */
+  readonly clients: () => ClientsView;
+  readonly caches: () => CachesView;
+  readonly nodes: () => NodesView;
+  readonly compare: (request: CompareRequest) => CompareResponse | undefined;
   readonly snapshot: (syncer: string) => SnapshotView | undefined;
-  /** The page at `/`; undefined: there is none. */
-  readonly console: readonly ConsoleFile[] | undefined;
-  /** A reader of a snapshot who takes nothing for so long is cut. Default 30,000. */
+}
+
+export interface AdminApiOptions extends AdminViews {
+  readonly host: string;
+  /** 0 for any free port. */
+  readonly port: number;
+  readonly tls: SyncTlsSettings | undefined;
+  /** Directory of the built console, or empty for none. */
+  readonly consoleDir: string;
+  /** Idle time after which a snapshot download is aborted. Default: 30 seconds. */
   readonly stalledReaderMs?: number;
+  readonly clock: Clock;
+  readonly logger: Logger;
 }
 
-export interface AdminApi {
-  readonly address: AddressInfo;
-  /** Serves new connections with these certificates. Nothing on loopback. */
-  useCertificates(material: TlsFiles): void;
-  close(): Promise<void>;
-}
-
-/** Host names by which a browser or a tool on this machine may call the loopback API. */
+const MAX_CONNECTIONS = 1024;
+/** Each download keeps its snapshot in memory. */
+const MAX_SNAPSHOTS = 2;
+/** Fits 10,000 KVs with the longest paths. */
+const MAX_COMPARE_BYTES = 24 * 1024 * 1024;
 const LOOPBACK_HOSTS: ReadonlySet<string> = new Set(["localhost", "127.0.0.1", "[::1]"]);
-
-function isLoopback(host: string): boolean {
-  return host === "localhost" || host === "::1" || (isIPv4(host) && host.startsWith("127."));
-}
+const CONSOLE_HEADERS = {
+  "content-security-policy":
+    "default-src 'none'; script-src 'self'; worker-src 'self'; style-src 'self'; img-src 'self' data:; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
+  "x-content-type-options": "nosniff",
+  "referrer-policy": "no-referrer",
+  "cache-control": "no-cache",
+};
 
 /**
- * Serves the read-only admin API. On loopback plain HTTP; a request whose Host header is not this machine is refused,
- * so that no web page can read the API through a name that it controls. Elsewhere HTTPS with a client certificate of
- * the same CA.
- *
- * @throws TyphaError TYPHA_ADMIN_LISTEN when the address cannot be had, or is open to others without TLS.
+ * Serves the read-only admin API and the console: plain HTTP on loopback, mutual TLS on any other address. Logs an error
+ * and returns undefined if the address requires TLS and none is configured.
  */
-export async function serveAdminApi(options: AdminApiOptions): Promise<AdminApi> {
-  const { host, port, tls } = options;
-  const loopback = isLoopback(host);
-  if (!loopback && tls === undefined) {
-    throw new TyphaError(`The admin API is not served on ${host}: without TLS it is for loopback addresses only`, {
-      code: "TYPHA_ADMIN_LISTEN",
-    });
+export function serveAdminApi(options: AdminApiOptions): HttpServerHandle | undefined {
+  const { host, port, tls, clock, logger } = options;
+  const isLoopback = host === "localhost" || host === "::1" || (isIPv4(host) && host.startsWith("127."));
+  if (!isLoopback && tls === undefined) {
+    logger.error("Admin API disabled: configure TLS or set AdminHost to a loopback address", { host });
+    return undefined;
   }
-  const app = loopback || tls === undefined ? fastify(LIMITS) : secureFastify(tls);
-  if (loopback) {
-    app.addHook("onRequest", async (request, reply) => {
-      const name = request.headers.host?.replace(/:\d+$/, "");
-      if (name === undefined || !LOOPBACK_HOSTS.has(name))
-        await reply.code(403).send({ error: "The Host header does not name this machine" });
-    });
-  }
-  app.get("/api/v1/clients", () => options.clients());
-  app.get("/api/v1/caches", () => options.caches());
-  app.get("/api/v1/nodes", () => options.nodes());
-  app.get("/api/v1/status", () => options.status());
-  app.get("/api/v1/forecast", ({ query }, reply) => {
-    const inputs = parseForecastQuestion(query);
-    if (typeof inputs === "string") return reply.code(400).send({ error: inputs });
-    const { mean = null, ratio = null, ...rest } = forecastLimit(inputs);
-    return { ...rest, mean, ratio };
+  const app = createHttpApp(logger);
+  if (isLoopback) preventDnsRebinding(app);
+  addJsonRoutes(app, options);
+  addSnapshotRoute(app, options);
+  addConsole(app, options);
+  return serveHttp({
+    name: "admin",
+    host,
+    port,
+    tls: isLoopback || tls === undefined ? undefined : { ...tls, clientAuth: "RequireAndVerifyClientCert" },
+    maxConnections: MAX_CONNECTIONS,
+    handler: requestListener(app),
+    clock,
+    logger,
   });
-  serveSnapshots(app, options);
-  serveConsole(app, options.console);
-  app.post("/api/v1/compare", { bodyLimit: MAX_QUESTION_BYTES }, async ({ body }, reply) => {
-    const question = parseCompareQuestion(body);
-    if (question === undefined)
-      return reply.code(400).send({ error: `Expected {syncer, kvs: [{path, hash}]} of at most ${MAX_COMPARED} KVs` });
-    const answer = options.compare(question);
-    return answer ?? reply.code(404).send({ error: `There is no stream ${question.syncer}` });
+}
+
+function preventDnsRebinding(app: HttpApp): void {
+  app.addHook("onRequest", async (request, reply) => {
+    if (!LOOPBACK_HOSTS.has(request.host.replace(/:\d+$/, "")))
+      await reply.code(403).send({ error: "The Host header must be localhost, 127.0.0.1 or [::1]" });
   });
-  try {
-    await app.listen({ host, port });
-  } catch (cause) {
-    throw new TyphaError(`The admin API cannot listen on ${host} port ${port}: ${messageOf(cause)}`, {
-      code: "TYPHA_ADMIN_LISTEN",
-      cause,
-    });
-  }
-  return {
-    address: app.server.address() as AddressInfo,
-    useCertificates({ key, cert, ca }) {
-      if (app.server instanceof SecureServer) app.server.setSecureContext({ ...SECURE, key, cert, ca });
+}
+
+function addJsonRoutes(app: HttpApp, views: AdminViews): void {
+  app.route({ ...ROUTES.status, handler: views.status });
+  app.route({ ...ROUTES.clients, handler: views.clients });
+  app.route({ ...ROUTES.caches, handler: views.caches });
+  app.route({ ...ROUTES.nodes, handler: views.nodes });
+  // Rarely requested, so its libraries are loaded on demand.
+  app.route({ ...ROUTES.openApi, handler: async () => (await import("./open-api.ts")).openApiDocument() });
+  app.route({
+    ...ROUTES.forecast,
+    handler: async ({ query }, reply) => {
+      const { basis: type, syncerTypes, connections } = query;
+      if (type === "observed" && connections === undefined)
+        return reply.code(400).send({ error: "connections: required when basis is observed" });
+      return forecastLimit({ ...query, basis: type === "observed" ? { type, connections } : { type, syncerTypes } });
     },
-    close: () => app.close(),
-  };
-}
-
-/** Each one that is on its way holds what its stream had when it began. */
-const MAX_SNAPSHOTS = 2;
-const STALLED_READER_MS = 30_000;
-
-function serveSnapshots(
-  app: FastifyInstance,
-  { snapshot, stalledReaderMs = STALLED_READER_MS }: Pick<AdminApiOptions, "snapshot" | "stalledReaderMs">,
-): void {
-  let running = 0;
-  app.get<{ Params: { syncer: string } }>("/api/v1/snapshot/:syncer", ({ params }, reply) => {
-    if (running >= MAX_SNAPSHOTS)
-      return reply.code(503).header("retry-after", "5").send({ error: "Others are reading snapshots: try again" });
-    const view = snapshot(params.syncer);
-    if (view === undefined) return reply.code(404).send({ error: `There is no stream ${params.syncer}` });
-    running++;
-    reply.raw.once("close", () => running--);
-    // The socket's own timer: bytes of a large write that go out in pieces count as life.
-    reply.raw.setTimeout(stalledReaderMs, () => reply.raw.destroy());
-    return reply
-      .type("application/octet-stream")
-      .header("x-bulrush-epoch", view.epoch)
-      .header("x-bulrush-sequence", view.sequence)
-      .header("x-bulrush-keys", view.kvs.length)
-      .send(snapshotBody(view));
+  });
+  app.route({
+    ...ROUTES.compare,
+    bodyLimit: MAX_COMPARE_BYTES,
+    handler: async ({ body }, reply) =>
+      views.compare(body) ?? reply.code(404).send({ error: `Unknown syncer type ${body.syncer}` }),
   });
 }
 
-function serveConsole(app: FastifyInstance, files: readonly ConsoleFile[] | undefined): void {
-  if (files === undefined) {
+function addSnapshotRoute(app: HttpApp, { snapshot, stalledReaderMs = 30_000 }: AdminApiOptions): void {
+  let downloads = 0;
+  app.route({
+    ...ROUTES.snapshot,
+    handler: ({ params }, reply) => {
+      if (downloads >= MAX_SNAPSHOTS)
+        return reply.code(503).header("retry-after", "5").send({ error: "Too many snapshot downloads; try again" });
+      const view = snapshot(params.syncer);
+      if (view === undefined) return reply.code(404).send({ error: `Unknown syncer type ${params.syncer}` });
+      downloads++;
+      reply.raw.once("close", () => downloads--);
+      // The socket's own timer counts partial progress of a large write as activity.
+      reply.raw.setTimeout(stalledReaderMs, () => reply.raw.destroy());
+      return reply
+        .type("application/octet-stream")
+        .header("x-bulrush-epoch", view.epoch)
+        .header("x-bulrush-sequence", view.sequence)
+        .header("x-bulrush-keys", view.kvs.length)
+        .send(snapshotBody(view));
+    },
+  });
+}
+
+function addConsole(app: HttpApp, { consoleDir, logger }: AdminApiOptions): void {
+  if (consoleDir === "" || !existsSync(resolve(consoleDir, "index.html"))) {
+    if (consoleDir !== "") logger.error("Console disabled: ConsoleDir has no index.html", { consoleDir });
     app.get("/", (_, reply) =>
-      reply.code(404).type("text/plain").send("There is no console here: TYPHA_CONSOLEDIR names no built one.\n"),
+      reply.code(404).send("Console not available. Set TYPHA_CONSOLEDIR to a built console.\n"),
     );
     return;
   }
-  for (const { path, type, body } of files)
-    app.get(path, (_, reply) => reply.headers(CONSOLE_HEADERS).type(type).send(body));
-}
-
-/** 10,000 KVs with the longest paths. */
-const MAX_QUESTION_BYTES = 24 * 1024 * 1024;
-
-/** Other requests have no body and few headers; a slow one is cut. */
-const LIMITS = { bodyLimit: 1024, requestTimeout: 10_000, forceCloseConnections: true } as const;
-
-const SECURE = { requestCert: true, rejectUnauthorized: true, minVersion: "TLSv1.2" } as const;
-
-function secureFastify(tls: SyncTlsSettings): FastifyInstance {
-  const https = {
-    key: readFileSync(tls.keyFile),
-    cert: readFileSync(tls.certFile),
-    ca: readFileSync(tls.caFile),
-    ...SECURE,
-  };
-  return fastify({ ...LIMITS, https }) as unknown as FastifyInstance;
+  void app.register(import("@fastify/static"), {
+    root: resolve(consoleDir),
+    dotfiles: "ignore",
+    cacheControl: false,
+    setHeaders: (reply) => void reply.headers(CONSOLE_HEADERS),
+  });
 }

@@ -5,7 +5,7 @@ import { SnapshotCache } from "../cache/snapshot-cache.ts";
 import { encodeText } from "../testing/text-frames.ts";
 import { settingUpdate } from "../testing/updates.ts";
 import type { Update } from "@bulrush/model";
-import { compareWith, parseCompareQuestion } from "./compare.ts";
+import { compareWith } from "./compare.ts";
 
 const hashOf = (path: string, value: unknown): string =>
   Buffer.from(hashValue(path, value), "latin1").toString("base64");
@@ -56,8 +56,7 @@ for (const [name, includes, isHeld] of PARTS) {
     const cache = emptyCache();
     const update = { ...settingUpdate("node=1@1"), path: "node", value: STORED } as unknown as Update;
     cache.publish({ updates: [update], status: "in-sync", nowMs: 1 });
-    const question = parseCompareQuestion({ syncer: "felix", kvs: [{ path: "node", includes }] });
-    assert.ok(question !== undefined);
+    const question = { syncer: "felix", kvs: [{ path: "node", includes }] };
     assert.deepEqual(compareWith(cache, question).differing, isHeld ? [] : ["node"]);
   });
 }

@@ -1,47 +1,10 @@
-import { plainValue, type SyncStatus, type Value } from "@bulrush/model";
+import { plainValue, type Value } from "@bulrush/model";
 import { hashValue } from "@bulrush/proto";
+import type { ComparedKV, CompareRequest, CompareResponse } from "@bulrush/proto/admin";
 import type { SnapshotCache } from "../cache/snapshot-cache.ts";
 
-/** KVs in one question. */
-export const MAX_COMPARED = 10_000;
-
-/** One KV that a stream should hold. */
-export type ComparedKV =
-  /** `hash`: of the KV, in base64 (`hashValue` of the protocol); null: the key should not exist. */
-  | { readonly path: string; readonly hash: string | null }
-  /** The value has all of these fields, and may have others: for resources, to which a store adds its own. */
-  | { readonly path: string; readonly includes: unknown };
-
-/** POST /api/v1/compare: does a stream hold this? */
-export interface CompareQuestion {
-  readonly syncer: string;
-  readonly kvs: readonly ComparedKV[];
-}
-
-/** The answer, as of one sequence: a client that has applied it has all that does not differ. */
-export interface CompareAnswer {
-  readonly epoch: string;
-  readonly sequence: number;
-  readonly status: SyncStatus;
-  /** Paths whose KV is another one, is missing, or should be. */
-  readonly differing: readonly string[];
-}
-
-/** undefined where the body is no question. */
-export function parseCompareQuestion(body: unknown): CompareQuestion | undefined {
-  if (typeof body !== "object" || body === null || !("syncer" in body) || !("kvs" in body)) return undefined;
-  const { syncer, kvs } = body;
-  if (typeof syncer !== "string" || !Array.isArray(kvs) || kvs.length > MAX_COMPARED) return undefined;
-  return kvs.every(isCompared) ? { syncer, kvs } : undefined;
-}
-
-function isCompared(kv: unknown): kv is ComparedKV {
-  if (typeof kv !== "object" || kv === null || !("path" in kv) || typeof kv.path !== "string") return false;
-  if ("includes" in kv) return true;
-  return "hash" in kv && (kv.hash === null || typeof kv.hash === "string");
-}
-
-export function compareWith(cache: SnapshotCache, { kvs }: CompareQuestion): CompareAnswer {
+/** Lists the requested KVs that differ from the head of the cache. */
+export function compareWith(cache: SnapshotCache, { kvs }: CompareRequest): CompareResponse {
   const differing = kvs.filter((kv) => !isHeld(cache, kv)).map(({ path }) => path);
   const { sequence, status } = cache.head;
   return { epoch: cache.epoch, sequence, status, differing };

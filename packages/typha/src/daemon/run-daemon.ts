@@ -15,6 +15,7 @@ import {
 } from "@bulrush/service";
 import type { TyphaConfig } from "../config/typha-table.ts";
 import { createTypha } from "../create-typha.ts";
+import { fastifyRouter } from "../server/http-app.ts";
 import { VERSION } from "../version.ts";
 import { writeHeapProfileOnSignal } from "./heap-profile.ts";
 import { openEarlyLog, PROGRAM } from "./open-log.ts";
@@ -59,7 +60,14 @@ export async function runDaemon(options: DaemonOptions): Promise<number> {
   const serveHealthOnce = (config: TyphaConfig): void => {
     if (serving || !config.HealthEnabled) return;
     serving = true;
-    const server = serveHealth({ health, host: config.HealthHost, port: config.HealthPort, clock, logger: early });
+    const server = serveHealth({
+      health,
+      host: config.HealthHost,
+      port: config.HealthPort,
+      router: fastifyRouter,
+      clock,
+      logger: early,
+    });
     shutdown.onStop("health server", () => server.close());
   };
   const settled = await settle({
@@ -92,7 +100,7 @@ export async function runDaemon(options: DaemonOptions): Promise<number> {
   const { signals = process } = options;
   const forgetSignal = writeHeapProfileOnSignal({ path: config.DebugMemoryProfilePath, clock, logger, signals });
   shutdown.onStop("heap profile", forgetSignal);
-  const started = startMetrics(config, { clock, logger });
+  const started = startMetrics(config, { router: fastifyRouter, clock, logger });
   shutdown.onStop("metrics server", () => started.close());
   const { metrics } = started;
   metrics.gaugeFrom(

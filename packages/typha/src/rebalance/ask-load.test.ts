@@ -10,7 +10,7 @@ import { createServerMetrics } from "../server/server-metrics.ts";
 import type { SyncTlsSettings } from "../server/tls-material.ts";
 import { certificateFile, clientTls } from "../testing/websocket-client.ts";
 import { askLoad } from "./ask-load.ts";
-import type { ServerLoad } from "./server-load.ts";
+import type { ServerLoad } from "@bulrush/proto/admin";
 
 const LOAD: ServerLoad = { instance: "i", streams: 7, types: { felix: 7 }, limit: 400, takesClients: true };
 const listeners: SyncListener[] = [];
@@ -30,7 +30,7 @@ function tls(pair: string, ca = "ca"): SyncTlsSettings {
 
 async function serve(
   settings: SyncTlsSettings | undefined,
-  answer?: (reserve: string | undefined) => string,
+  answer?: (reserve: string | undefined) => ServerLoad,
 ): Promise<string> {
   const clock = systemClock();
   const logger = recordingLogger();
@@ -49,6 +49,7 @@ async function serve(
     onRefused: () => assert.fail("nobody asks for a stream"),
     ...(answer !== undefined && { load: answer }),
   });
+  listener.start();
   listeners.push(listener);
   const { port } = await listener.listening;
   return `127.0.0.1:${port}`;
@@ -57,7 +58,7 @@ async function serve(
 const signal = new AbortController().signal;
 
 test("a server that has asked is not taken for a client with a bad certificate when it leaves", async () => {
-  const address = await serve(tls("server"), () => JSON.stringify(LOAD));
+  const address = await serve(tls("server"), () => LOAD);
   const logger = loggers.at(-1);
   // Each handshake leaves time for the end of the connection before it.
   for (let i = 0; i < 5; i++) assert.deepEqual(await askLoad(address, undefined, tls("server"), signal), LOAD);
@@ -75,7 +76,7 @@ for (const [title, settings] of [
     const asked: (string | undefined)[] = [];
     const address = await serve(settings, (reserve) => {
       asked.push(reserve);
-      return JSON.stringify(LOAD);
+      return LOAD;
     });
     for (const reserve of [undefined, "", "felix"])
       assert.deepEqual(await askLoad(address, reserve, settings, signal), LOAD);
@@ -84,9 +85,12 @@ for (const [title, settings] of [
 }
 
 test("askLoad() rejects where no load is told", async () => {
-  await assert.rejects(askLoad(await serve(undefined), undefined, undefined, signal), /answers 403/);
-  await assert.rejects(askLoad(await serve(undefined, () => "null"), undefined, undefined, signal), /and no load/);
-  const long = JSON.stringify({ ...LOAD, more: "x".repeat(10_000) });
+  await assert.rejects(askLoad(await serve(undefined), undefined, undefined, signal), /HTTP 404/);
+  for (const invalid of [{ streams: -1 }, { limit: 1.5 }, { limit: Number.NaN }, { types: { felix: -1 } }]) {
+    const address = await serve(undefined, () => ({ ...LOAD, ...invalid }));
+    await assert.rejects(askLoad(address, undefined, undefined, signal), /Invalid load/);
+  }
+  const long = { ...LOAD, more: "x".repeat(10_000) };
   await assert.rejects(
     askLoad(await serve(undefined, () => long), undefined, undefined, signal),
     /too long for a load/,
@@ -95,12 +99,12 @@ test("askLoad() rejects where no load is told", async () => {
 });
 
 test("askLoad() takes nothing from a server of another name or CA", async () => {
-  const strangers = await serve(tls("client-bad"), () => JSON.stringify(LOAD));
+  const strangers = await serve(tls("client-bad"), () => LOAD);
   await assert.rejects(
     askLoad(strangers, undefined, tls("server"), signal),
     /required is common name|required is "typha/,
   );
-  const others = await serve(tls("server"), () => JSON.stringify(LOAD));
+  const others = await serve(tls("server"), () => LOAD);
   await assert.rejects(askLoad(others, undefined, tls("server", "other-ca"), signal), {
     code: /SELF_SIGNED|UNABLE_TO/,
   });
@@ -110,7 +114,7 @@ test("a load is told to servers of the same name, which may reserve, to clients,
   const asked: (string | undefined)[] = [];
   const address = await serve(tls("server"), (reserve) => {
     asked.push(reserve);
-    return JSON.stringify(LOAD);
+    return LOAD;
   });
   const rows: readonly [pair: string | undefined, want: number, reserved: readonly (string | undefined)[]][] = [
     ["server", 200, ["felix"]],

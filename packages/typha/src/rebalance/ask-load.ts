@@ -1,13 +1,14 @@
 import { X509Certificate } from "node:crypto";
 import { request as httpRequest, type IncomingMessage } from "node:http";
 import { request as httpsRequest } from "node:https";
+import * as v from "valibot";
 import { checkIdentity, identityOf } from "@bulrush/proto";
+import { ROUTES, type ServerLoad } from "@bulrush/proto/admin";
 import { readTlsMaterial, type SyncTlsSettings } from "../server/tls-material.ts";
-import { loadPath } from "../server/upgrade-head.ts";
 import type { Reserve } from "./balancer.ts";
-import { parseServerLoad, type ServerLoad } from "./server-load.ts";
 
 const MAX_ANSWER_BYTES = 4096;
+const LOAD_BODY = v.pipe(v.string(), v.parseJson(), ROUTES.load.schema.response[200]);
 
 /**
  * Asks the server at `host:port` for its load, on its sync port; `reserve` asks for a place too. With TLS both sides show their server certificates,
@@ -19,7 +20,7 @@ export async function askLoad(
   tls: SyncTlsSettings | undefined,
   signal: AbortSignal,
 ): Promise<ServerLoad> {
-  const path = loadPath(reserve);
+  const path = reserve === undefined ? ROUTES.load.url : `${ROUTES.load.url}?reserve=${reserve}`;
   const answer = await new Promise<IncomingMessage>((resolve, reject) => {
     const request =
       tls === undefined
@@ -35,13 +36,14 @@ export async function askLoad(
     text += piece;
     if (text.length > MAX_ANSWER_BYTES) throw new Error(`The answer of ${address} is too long for a load`);
   }
-  const load = answer.statusCode === 200 ? parseServerLoad(text) : undefined;
-  if (load === undefined) throw new Error(`${address} answers ${answer.statusCode ?? 0}, and no load`);
-  return load;
+  if (answer.statusCode !== 200) throw new Error(`Load request to ${address} failed with HTTP ${answer.statusCode}`);
+  const load = v.safeParse(LOAD_BODY, text);
+  if (!load.success) throw new Error(`Invalid load from ${address}: ${load.issues[0].message}`);
+  return load.output;
 }
 
 function tlsOptions(settings: SyncTlsSettings): Parameters<typeof httpsRequest>[1] & object {
-  const { key, cert, ca, fellowRule } = readTlsMaterial(settings);
+  const { key, cert, ca, replicaRule } = readTlsMaterial(settings);
   return {
     key,
     cert,
@@ -49,8 +51,8 @@ function tlsOptions(settings: SyncTlsSettings): Parameters<typeof httpsRequest>[
     minVersion: "TLSv1.2",
     // Names of hosts play no part; called once the chain was found good.
     checkServerIdentity: (_host, certificate) => {
-      if (fellowRule === undefined) return new Error("Our own certificate has neither a common name nor a URI");
-      const problem = checkIdentity(identityOf(new X509Certificate(certificate.raw)), fellowRule);
+      if (replicaRule === undefined) return new Error("Our own certificate has neither a common name nor a URI");
+      const problem = checkIdentity(identityOf(new X509Certificate(certificate.raw)), replicaRule);
       return problem === undefined ? undefined : new Error(problem);
     },
   };

@@ -1,13 +1,17 @@
 import { assert, type CancelTimer, type Clock, messageOf } from "@bulrush/base";
+import {
+  type BalanceView,
+  type ConnectionLimit,
+  connectionLimit,
+  type LimitBasis,
+  type ServerLoad,
+} from "@bulrush/proto/admin";
 import type { Logger } from "@bulrush/service";
-import type { BalanceView } from "../admin/views.ts";
 import type { BalancerMetrics } from "./balancer-metrics.ts";
-import { type ConnectionLimit, connectionLimit, type LimitBasis } from "./connection-limit.ts";
 import { PeerTable } from "./peer-table.ts";
 import { pickTargets, planShed, type ShedPlan, type ShedTarget, type TypeCounts } from "./plan-shed.ts";
 import { RecentlyShed } from "./recently-shed.ts";
 import { Reservations } from "./reservations.ts";
-import type { ServerLoad } from "./server-load.ts";
 import type { TyphaEndpoint } from "./typha-endpoints.ts";
 
 export interface BalancerSettings {

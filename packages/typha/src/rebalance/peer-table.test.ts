@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { PeerTable } from "./peer-table.ts";
-import { parseServerLoad, type ServerLoad } from "./server-load.ts";
+import type { ServerLoad } from "@bulrush/proto/admin";
 
 function load(instance: string, streams: number, more: Partial<ServerLoad> = {}): ServerLoad {
   return { instance, streams, limit: 400, takesClients: true, ...more };
@@ -71,17 +71,4 @@ test("PeerTable keeps the address that answered, and asks it first", () => {
   assert.deepEqual(table.toAsk(), [{ id: "b", addresses: ["[b]:1", "b:1"] }]);
   assert.equal(table.known(0)[0]?.address, "[b]:1");
   assert.equal(table.idOf("[b]:1"), "b");
-});
-
-test("parseServerLoad() takes what a server says, and nothing else", () => {
-  const good = load("x", 3);
-  assert.deepEqual(parseServerLoad(JSON.stringify({ ...good, more: 1 })), good);
-  const withTypes = load("x", 3, { types: { felix: 2, bgp: 1 } });
-  assert.deepEqual(parseServerLoad(JSON.stringify(withTypes)), withTypes);
-  const many = Object.fromEntries(Array.from({ length: 17 }, (_, i) => [`type-${i}`, 1]));
-  for (const types of [null, 3, ["felix"], { felix: -1 }, { felix: "1" }, many])
-    assert.equal(parseServerLoad(JSON.stringify({ ...good, types })), undefined);
-  const bad = ["", "null", "[]", "7", ...Object.keys(good).map((key) => JSON.stringify({ ...good, [key]: null }))];
-  bad.push(JSON.stringify({ ...good, streams: -1 }), JSON.stringify({ ...good, limit: 1.5 }));
-  for (const text of bad) assert.equal(parseServerLoad(text), undefined, text);
 });

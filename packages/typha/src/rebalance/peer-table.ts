@@ -1,5 +1,5 @@
 import type { KnownPeer } from "./plan-shed.ts";
-import type { ServerLoad } from "./server-load.ts";
+import type { ServerLoad } from "@bulrush/proto/admin";
 import type { TyphaEndpoint } from "./typha-endpoints.ts";
 
 const NONE: ReadonlyMap<string, number> = new Map();

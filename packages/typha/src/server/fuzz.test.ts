@@ -5,26 +5,24 @@ import { test } from "node:test";
 import { ManualClock } from "@bulrush/testkit";
 import fc from "fast-check";
 import { BucketDigests, encodeMessage, type Hello, SYNC_PATH, SYNC_SUBPROTOCOL } from "@bulrush/proto";
-import { createMetrics } from "@bulrush/service";
+import { createMetrics, silentLogger } from "@bulrush/service";
 import { FakeTransport } from "../testing/fake-transport.ts";
 import { memoryServer } from "../testing/memory-server.ts";
 import { settingUpdate } from "../testing/updates.ts";
 import { testHello } from "../testing/websocket-client.ts";
-import { receiveUpgrade } from "./upgrade.ts";
-import { createWebsocketUpgrader } from "./websocket-transport.ts";
+import { createServerMetrics } from "./server-metrics.ts";
+import { SyncEndpoint } from "./sync-endpoint.ts";
 
 const RUNS = process.env["BULRUSH_LONG_TESTS"] === "1" ? 100_000 : 1500;
 const MAX_HEAP_GROWTH = 96 * 1024 * 1024;
 
-/** The server's end of a connection without a kernel: what is written to it is counted, and thrown away. */
+/** The server's end of a connection without a kernel: what is written to it is thrown away. */
 class MemorySocket extends Duplex {
   readonly remoteAddress = "10.0.0.1";
-  written = 0;
 
   override _read(): void {}
 
-  override _write(chunk: Buffer, _encoding: string, done: () => void): void {
-    this.written += chunk.length;
+  override _write(_chunk: Buffer, _encoding: string, done: () => void): void {
     done();
   }
 
@@ -69,6 +67,10 @@ const place = fc.double({ min: 0, max: 1, noNaN: true, maxExcluded: true });
 const byte = fc.oneof(fc.constantFrom(0, 0x0a, 0x0d, 0x20, 0x7e, 0x7f, 0x80, 0x82, 0xfe, 0xff), fc.nat(255));
 type Edit = (bytes: Buffer) => Buffer;
 const edit: fc.Arbitrary<Edit> = fc.oneof(
+  // Pipelined requests.
+  fc
+    .constantFrom(HEAD, Buffer.from("GET /v1/load HTTP/1.1\r\nHost: t\r\n\r\n"))
+    .map((first) => (bytes: Buffer) => Buffer.concat([first, bytes])),
   fc.tuple(place, byte).map(([at, to]) => (bytes: Buffer) => {
     const out = Buffer.from(bytes);
     out[Math.floor(at * out.length)] = to;
@@ -106,30 +108,26 @@ test("a mutated handshake or stream ends its own connection at most, within boun
   const honest = new FakeTransport("10.0.0.2:1");
   server.accept(honest);
   honest.send(testHello("honest"));
-  const upgrader = createWebsocketUpgrader();
   const startBytes = process.memoryUsage().heapUsed;
-  const outcomes = { failed: 0, left: 0, upgraded: 0, answered: 0 };
+  const outcomes = { failed: 0, upgraded: 0 };
+  const metrics = { ...createServerMetrics(createMetrics()), rejected: () => outcomes.failed++ };
+  const options = { tls: undefined, handshakeTimeoutMs: 1000, clock, logger: silentLogger, log: server.log, metrics };
+  const endpoint = new SyncEndpoint(options, (transport) => {
+    outcomes.upgraded++;
+    server.accept(transport);
+  });
   await fc.assert(
     fc.asyncProperty(connection, async ({ frames, headEdits, frameEdits, cuts }) => {
       const head = headEdits.reduce<Buffer>((bytes, change) => change(bytes), HEAD);
       const body = frameEdits.reduce<Buffer>((bytes, change) => change(bytes), Buffer.concat(frames));
       const bytes = Buffer.concat([head, body]);
       const socket = new MemorySocket();
-      receiveUpgrade(socket as unknown as Socket, upgrader, "10.0.0.1:1", {
-        onUpgraded(transport) {
-          outcomes.upgraded++;
-          server.accept(transport);
-        },
-        onFailed: () => outcomes.failed++,
-        onLeft: () => outcomes.left++,
-        load: () => undefined,
-      });
+      endpoint.accept(socket as unknown as Socket);
       const places = [0, ...cuts.map((cut) => Math.floor(cut * bytes.length)).toSorted((a, b) => a - b), bytes.length];
       for (let i = 1; i < places.length; i++) {
         if (!socket.destroyed) socket.push(bytes.subarray(places[i - 1], places[i]));
         await new Promise((resolve) => setImmediate(resolve));
       }
-      if (socket.written > 0) outcomes.answered++;
       socket.destroy();
       await new Promise((resolve) => setImmediate(resolve));
     }),

@@ -146,8 +146,41 @@ test("SyncListener answers a wrong request with an HTTP error and the reason", a
   const { port } = await serve(undefined);
   const socket = connect(port, "127.0.0.1");
   socket.write("GET /metrics HTTP/1.1\r\nHost: x\r\n\r\n");
-  assert.match(await readAll(socket), /^HTTP\/1\.1 404 Not Found\r\n[^]*nothing here but \/v1\/sync/);
+  assert.match(await readAll(socket), /^HTTP\/1\.1 404 Not Found\r\n[^]*WebSocket upgrade at \/v1\/sync/);
 });
+
+const UPGRADE =
+  "GET /v1/sync HTTP/1.1\r\nHost: typha\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n" +
+  "Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\nSec-WebSocket-Version: 13\r\n" +
+  `Sec-WebSocket-Protocol: ${SYNC_SUBPROTOCOL}\r\n\r\n`;
+const withHeader = (header: string): string => UPGRADE.replace("Host:", `${header}\r\nHost:`);
+
+const REQUESTS: readonly [name: string, request: string, status: number][] = [
+  ["a non-ASCII header value", withHeader("X: é"), 101],
+  ["another path", UPGRADE.replace("/v1/", "/v2/"), 404],
+  ["another method", UPGRADE.replace("GET", "POST"), 405],
+  ["HTTP/1.0", UPGRADE.replace("1.1", "1.0"), 400],
+  ["a missing Host", UPGRADE.replace("Host", "X"), 400],
+  ["a missing Upgrade", UPGRADE.replace("Upgrade:", "X:"), 426],
+  ["another subprotocol", UPGRADE.replace(SYNC_SUBPROTOCOL, "other"), 400],
+  ["a pending body", withHeader("Content-Length: 5"), 400],
+  ["conflicting body lengths", withHeader("Content-Length: 5\r\nTransfer-Encoding: chunked"), 400],
+  ["binary data", "\x16\x03\x01\x02", 400],
+  ["an oversized header", withHeader(`X: ${"a".repeat(8192)}`), 431],
+];
+
+for (const [name, request, status] of REQUESTS)
+  test(`SyncListener responds to ${name} with HTTP ${status}`, async (t) => {
+    for (const rule of [undefined, CN_RULE]) {
+      const { port, metrics } = await serve(rule, {}, new ManualClock(Date.now()));
+      const address = { port, host: "127.0.0.1" };
+      const socket = rule === undefined ? connect(address) : tlsConnect({ ...address, ...clientTls("client-cn") });
+      t.after(() => socket.destroy());
+      socket.write(request);
+      assert.match(String(await once(socket, "data")), new RegExp(`^HTTP/1.1 ${status} `));
+      if (status !== 101) await waitFor(async () => (await metrics.text()).includes('{code="upgrade"} 1\n'));
+    }
+  });
 
 test("SyncListener says goodbye to a client that sends a message over its bound, and others go on", async () => {
   const { port, cache } = await serve(undefined);
@@ -220,6 +253,7 @@ test("SyncListener reports what keeps it from listening and goes on trying", asy
     onAccepted: () => {},
     onRefused: () => {},
   });
+  second.start();
   while (!second.problem()?.includes("EADDRINUSE")) await new Promise((resolve) => setImmediate(resolve));
   first.listener.close();
   const { port } = await second.listening;
@@ -249,6 +283,7 @@ test("SyncListener names the file that spoils TLS", async () => {
     onAccepted: () => {},
     onRefused: () => {},
   });
+  listener.start();
   assert.match(listener.problem() ?? "", /The key in .*client-cn\.key is not that of the certificate in .*server\.crt/);
   listener.close();
 });

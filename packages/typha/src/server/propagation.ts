@@ -1,15 +1,7 @@
+import type { PropagationView } from "@bulrush/proto/admin";
+
 /** Samples that are kept. */
 const WINDOW = 1024;
-
-/** How long changes took, from the syncer seeing them to clients reporting them in force, in ms; null without samples. */
-export interface PropagationView {
-  /** Of how many reports, the newest ones. */
-  readonly samples: number;
-  readonly p50Ms: number | null;
-  readonly p90Ms: number | null;
-  readonly p99Ms: number | null;
-  readonly maxMs: number | null;
-}
 
 /** The newest propagation times, for people; the histogram among the metrics has all. Invariant: at most 1,024 are kept. */
 export class PropagationWindow {

@@ -12,7 +12,7 @@ import { runTranscript } from "../testing/transcript.ts";
 import { settingUpdate } from "../testing/updates.ts";
 import { createServerMetrics } from "./server-metrics.ts";
 import { DEFAULT_SERVER_SETTINGS, type SyncServerSettings } from "./settings.ts";
-import { clientsView } from "../admin/make-views.ts";
+import { clientsView } from "../admin/views.ts";
 import { SyncServer } from "./sync-server.ts";
 
 const DIRECTORY = new URL("testdata/", import.meta.url);

@@ -27,7 +27,7 @@ export interface TlsMaterial extends TlsFiles {
   /** End of the server certificate's life, Unix ms. */
   readonly expiresAtMs: number;
   /** Other servers have the common name, or the first URI, of this one's certificate; undefined: it has neither. */
-  readonly fellowRule: IdentityRule | undefined;
+  readonly replicaRule: IdentityRule | undefined;
 }
 
 /**
@@ -90,7 +90,7 @@ export function checkTlsFiles(settings: SyncTlsSettings, files: TlsFiles, nowMs?
       settings.certFile,
       `The certificate in ${settings.certFile} is valid only from ${certificate.validFrom} on`,
     );
-  return { key, cert, ca, expiresAtMs, fellowRule: fellowRuleOf(certificate) };
+  return { key, cert, ca, expiresAtMs, replicaRule: replicaRuleOf(certificate) };
 }
 
 function unfit(file: string, message: string): TyphaError {
@@ -101,7 +101,7 @@ function unreadable(file: string, cause: unknown): TyphaError {
   return new TyphaError(`Cannot read ${file}: ${messageOf(cause)}`, { code: "TYPHA_TLS_FILE", cause, data: { file } });
 }
 
-function fellowRuleOf(certificate: X509Certificate): IdentityRule | undefined {
+function replicaRuleOf(certificate: X509Certificate): IdentityRule | undefined {
   const { commonName, uris } = identityOf(certificate);
   const [uri] = uris;
   if (commonName === undefined && uri === undefined) return undefined;

@@ -38,6 +38,11 @@ export class TlsReloader {
     this.#schedule();
   }
 
+  /** The certificates in use. */
+  get material(): TlsMaterial {
+    return this.#material;
+  }
+
   /** Why the files that are there are not served; undefined: they are. */
   problem(): string | undefined {
     return this.#bad?.isSaid === true ? this.#bad.reason : undefined;

@@ -1,8 +1,8 @@
-import type { Socket } from "node:net";
+import type { IncomingMessage } from "node:http";
+import type { Duplex } from "node:stream";
 import { type RawData, type ServerOptions, WebSocket, WebSocketServer } from "ws";
-import { CLIENT_MESSAGE_LIMITS, SYNC_SUBPROTOCOL } from "@bulrush/proto";
+import { CLIENT_MESSAGE_LIMITS, SYNC_PATH, SYNC_SUBPROTOCOL } from "@bulrush/proto";
 import type { Breach, Transport, TransportHandlers } from "./transport.ts";
-import type { UpgradeRequest } from "./upgrade-head.ts";
 
 /** After our close frame, how long the peer may take to answer. */
 const CLOSE_TIMEOUT_MS = 2000;
@@ -23,23 +23,22 @@ class SyncSocket extends WebSocket {
       code === CLOSE_TOO_BIG ? "message-too-big" : CLOSE_PROTOCOL_ERRORS.has(code ?? 0) ? "bad-message" : undefined;
     const { onBreach } = this;
     this.onBreach = undefined;
-    // The code of the peer's own close frame is sent back: what it says of us is no breach of its own.
-    const isAnswer = (this as { readonly _closeFrameReceived?: boolean })._closeFrameReceived === true;
-    if (breach !== undefined && !isAnswer && this.readyState === WebSocket.OPEN) onBreach?.(breach, code ?? 0);
+    // `ws` passes a reason, possibly empty, only when it echoes the peer's own close frame.
+    const isEcho = data !== undefined;
+    if (breach !== undefined && !isEcho && this.readyState === WebSocket.OPEN) onBreach?.(breach, code ?? 0);
     super.close(code, data);
   }
 }
 
-/** Turns sockets with a good upgrade request into transports. One per server; holds no connections itself. */
-export interface WebsocketUpgrader {
-  /**
-   * Answers the upgrade and gives the transport, or answers with an HTTP error and gives nothing. `rest` is what came
-   * after the request's head.
-   */
-  upgrade(request: UpgradeRequest, socket: Socket, rest: Buffer, peer: string): Transport | undefined;
-}
+type UpgradeResult = { readonly transport: Transport } | { readonly problem: string };
 
-export function createWebsocketUpgrader(): WebsocketUpgrader {
+/** Returns a handler for HTTP `upgrade` events. If it reports a problem, it has already sent an HTTP error. */
+export function createWebsocketUpgrader(): (
+  request: IncomingMessage,
+  socket: Duplex,
+  head: Buffer,
+  peer: string,
+) => UpgradeResult {
   const options: ServerOptions<typeof SyncSocket> & Readonly<Record<string, unknown>> = {
     noServer: true,
     clientTracking: false,
@@ -50,19 +49,35 @@ export function createWebsocketUpgrader(): WebsocketUpgrader {
     maxBufferedChunks: 1024,
     maxPendingAutoPongs: 4,
     closeTimeout: CLOSE_TIMEOUT_MS,
-    handleProtocols: (offered) => (offered.has(SYNC_SUBPROTOCOL) ? SYNC_SUBPROTOCOL : false),
+    handleProtocols: () => SYNC_SUBPROTOCOL,
+    verifyClient: ({ req }, done) => {
+      const refusal = checkUpgrade(req);
+      done(refusal === undefined, refusal?.status, refusal?.problem);
+    },
     WebSocket: SyncSocket,
   };
   const server = new WebSocketServer(options);
-  return {
-    upgrade(request, socket, rest, peer) {
-      let transport: Transport | undefined;
-      server.handleUpgrade(request as never, socket, rest, (websocket) => {
-        transport = new WebsocketTransport(websocket, socket, peer);
-      });
-      return transport;
-    },
+  return (request, socket, head, peer) => {
+    let result: UpgradeResult | undefined;
+    // The callback runs synchronously, because verifyClient does.
+    server.handleUpgrade(request, socket, head, (websocket) => {
+      result = { transport: new WebsocketTransport(websocket, socket, peer) };
+    });
+    return result ?? checkUpgrade(request) ?? { problem: "Invalid WebSocket handshake" };
   };
+}
+
+/** Checks the requirements that neither Node nor `ws` enforces for an upgrade (RFC 6455, section 4.2.1). */
+function checkUpgrade({ url, httpVersion, headers }: IncomingMessage): { status: number; problem: string } | undefined {
+  if (url !== SYNC_PATH) return { status: 404, problem: `Expected a WebSocket upgrade at ${SYNC_PATH}` };
+  if (httpVersion !== "1.1" || headers.host === undefined)
+    return { status: 400, problem: "HTTP/1.1 and a Host header are required" };
+  if (headers["transfer-encoding"] !== undefined || Number(headers["content-length"]) > 0)
+    return { status: 400, problem: "An upgrade request must not have a body" };
+  const protocols = (headers["sec-websocket-protocol"] ?? "").split(",").map((name) => name.trim());
+  if (!protocols.includes(SYNC_SUBPROTOCOL))
+    return { status: 400, problem: `The subprotocol ${SYNC_SUBPROTOCOL} is required` };
+  return undefined;
 }
 
 /**
@@ -72,12 +87,14 @@ export function createWebsocketUpgrader(): WebsocketUpgrader {
 class WebsocketTransport implements Transport {
   readonly peer: string;
   readonly #websocket: SyncSocket;
-  readonly #socket: Socket;
+  readonly #socket: Duplex;
 
-  constructor(websocket: SyncSocket, socket: Socket, peer: string) {
+  constructor(websocket: SyncSocket, socket: Duplex, peer: string) {
     this.#websocket = websocket;
     this.#socket = socket;
     this.peer = peer;
+    // A close event follows every error.
+    websocket.on("error", () => {});
   }
 
   start(handlers: TransportHandlers): void {
@@ -89,8 +106,6 @@ class WebsocketTransport implements Transport {
     websocket.on("message", (data: RawData, binary: boolean) => handlers.onMessage(data as Buffer, binary));
     websocket.on("ping", () => handlers.onControl());
     websocket.on("close", () => handlers.onClose());
-    // The close comes after it, and says all that there is to say.
-    websocket.on("error", () => {});
   }
 
   write(frames: readonly Buffer[], done: () => void): void {

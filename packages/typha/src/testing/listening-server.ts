@@ -76,6 +76,7 @@ export async function serve(
     onAccepted: (transport, deadlineMs) => server.accept(transport, deadlineMs),
     onRefused: (transport, reason) => server.refuse(transport, "identity", reason),
   });
+  listener.start();
   const { port } = await listener.listening;
   const served: Served = { port, listener, server, cache, logger, metrics: registry };
   running.push(served);

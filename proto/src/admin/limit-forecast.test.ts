@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { connectionLimit } from "./connection-limit.ts";
-import { forecastLimit, type LimitWarningCode } from "./limit-forecast.ts";
+import { forecastLimit } from "./limit-forecast.ts";
 
 const DEFAULTS = { basis: { type: "formula", syncerTypes: 4 }, lower: 400, upper: 10_000 } as const;
 
@@ -25,7 +25,7 @@ const rows: readonly [
   title: string,
   inputs: Omit<Parameters<typeof forecastLimit>[0], "basis" | "lower" | "upper"> &
     Partial<Parameters<typeof forecastLimit>[0]>,
-  codes: readonly LimitWarningCode[],
+  codes: readonly string[],
 ][] = [
   ["two servers never balance", { typhas: 2, nodes: 1000 }, ["never-balances"]],
   ["below a hundred nodes the lower limit is above everything", { typhas: 3, nodes: 100 }, ["never-balances"]],

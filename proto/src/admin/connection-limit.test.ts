@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { connectionLimit, type LimitBasis, type LimitReason } from "./connection-limit.ts";
+import { connectionLimit, type LimitBasis } from "./connection-limit.ts";
+import type { ConnectionLimit } from "./schemas.ts";
 
 const FOUR: LimitBasis = { type: "formula", syncerTypes: 4 };
 const THREE: LimitBasis = { type: "formula", syncerTypes: 3 };
@@ -13,7 +14,7 @@ const rows: readonly [
   nodes: number | undefined,
   settings: { readonly basis: LimitBasis; readonly lower: number; readonly upper: number },
   limit: number,
-  reason: LimitReason,
+  reason: ConnectionLimit["reason"],
 ][] = [
   [2, 50, DEFAULTS, 400, "configured lower limit"],
   [3, 100, DEFAULTS, 400, "configured lower limit"],

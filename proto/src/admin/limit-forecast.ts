@@ -1,36 +1,5 @@
-import { type ConnectionLimit, connectionLimit, type LimitInputs } from "./connection-limit.ts";
-
-/** Something that an operator should know before rolling a setting out. */
-export interface LimitWarning {
-  readonly code: LimitWarningCode;
-  /** One sentence, with the numbers. */
-  readonly message: string;
-}
-
-/** Match on it, not on messages. */
-export type LimitWarningCode =
-  /** One server may hold everything and is within the limit. */
-  | "never-balances"
-  /** Streams in good health would be ended, and have nowhere to go. */
-  | "drops-healthy"
-  /** The same, as soon as one server is away. */
-  | "drops-healthy-without-one"
-  /** More connections than all servers take. */
-  | "rejects"
-  | "no-nodes"
-  /** The lower limit is above the upper one, and counts for nothing. */
-  | "lower-above-upper";
-
-/** What a limit means for a fleet. */
-export interface LimitForecast extends ConnectionLimit {
-  /** All connections of the fleet. */
-  readonly connections: number;
-  /** Connections of a server when all have the same; undefined without servers. */
-  readonly mean: number | undefined;
-  /** How many times the mean a server may have; undefined without connections or servers. */
-  readonly ratio: number | undefined;
-  readonly warnings: readonly LimitWarning[];
-}
+import { connectionLimit, type LimitInputs } from "./connection-limit.ts";
+import type { LimitForecast, LimitWarning } from "./schemas.ts";
 
 /** A fleet, as it is or as it is planned: nothing is unknown. */
 export interface ForecastInputs extends LimitInputs {
@@ -49,12 +18,12 @@ export function forecastLimit(inputs: ForecastInputs): LimitForecast {
   const assumed = basis.type === "formula" ? basis.syncerTypes * nodes : (basis.connections ?? 0);
   const connections = inputs.connections ?? assumed;
   const result = connectionLimit(inputs);
-  const mean = typhas > 0 ? connections / typhas : undefined;
+  const mean = typhas > 0 ? connections / typhas : null;
   return {
     ...result,
     connections,
     mean,
-    ratio: mean === undefined || mean === 0 ? undefined : result.limit / mean,
+    ratio: mean === null || mean === 0 ? null : result.limit / mean,
     warnings: warningsOf(inputs, result.limit, connections),
   };
 }
@@ -62,7 +31,7 @@ export function forecastLimit(inputs: ForecastInputs): LimitForecast {
 function warningsOf(inputs: ForecastInputs, limit: number, connections: number): readonly LimitWarning[] {
   const { typhas, nodes, lower, upper } = inputs;
   const warnings: LimitWarning[] = [];
-  const warn = (code: LimitWarningCode, message: string): void => void warnings.push({ code, message });
+  const warn = (code: LimitWarning["code"], message: string): void => void warnings.push({ code, message });
   if (nodes === 0) warn("no-nodes", "There are no nodes: the servers may not be allowed to list them");
   if (lower > upper) warn("lower-above-upper", `The lower limit of ${lower} is above the upper limit of ${upper}`);
   if (connections > typhas * upper) {

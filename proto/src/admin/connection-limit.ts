@@ -1,3 +1,5 @@
+import type { ConnectionLimit } from "./schemas.ts";
+
 /** What the limit is worked out from. Counts are whole numbers that are not negative; undefined: not known. */
 export interface LimitInputs {
   /** Ready servers, this one included. */
@@ -17,20 +19,6 @@ export type LimitBasis =
   /** What all servers together have at the moment; undefined: one of them did not say. */
   | { readonly type: "observed"; readonly connections: number | undefined };
 
-export type LimitReason =
-  | "lone typha"
-  | "fraction+20%"
-  | "configured lower limit"
-  | "configured upper limit"
-  /** Something could not be counted: the limit never goes down for that. */
-  | "error";
-
-/** How many streams a server may have before it hands some over, and why so many. */
-export interface ConnectionLimit {
-  readonly limit: number;
-  readonly reason: LimitReason;
-}
-
 /** Out of 10: what a server may have of its share of the nodes when one server is away. */
 const TENTHS = 12;
 
@@ -49,7 +37,7 @@ export function connectionLimit({ typhas, nodes, basis, lower, upper }: LimitInp
   if (basis.type === "observed" && basis.connections === undefined) return { limit: upper, reason: "error" };
   if (typhas <= 1) return { limit: upper, reason: "lone typha" };
   const candidate = streamsFor(basis, nodes, typhas - 1);
-  const [limit, reason]: readonly [number, LimitReason] =
+  const [limit, reason]: readonly [number, ConnectionLimit["reason"]] =
     candidate > lower ? [candidate, "fraction+20%"] : [lower, "configured lower limit"];
   return limit > upper ? { limit: upper, reason: "configured upper limit" } : { limit, reason };
 }

@@ -1,0 +1,96 @@
+import { type Clock, messageOf, sleep } from "@bulrush/base";
+import type { Problem } from "@bulrush/convert";
+import type { DatastoreDriver, DatastoreWriter } from "@bulrush/datastore";
+import type { Logger } from "@bulrush/service";
+import { DatastoreStart, type DatastoreStartOptions } from "./datastore-start.ts";
+
+/** Opens clients of the datastore. Typha closes them. */
+export interface DatastoreOpeners {
+  /** Called again one second after each failure. */
+  readonly openDatastore: (onProblems: (problems: readonly Problem[]) => void) => Promise<DatastoreDriver>;
+  /** Used for the checks and initialization of {@link DatastoreStart}. Default: both are skipped. */
+  readonly openWriter?: () => Promise<DatastoreWriter>;
+}
+
+interface Options extends DatastoreOpeners, Pick<DatastoreStartOptions, "mode" | "newGuid"> {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** Called once, when the datastore may be read. */
+  readonly onOpen: (driver: DatastoreDriver) => void;
+  readonly onProblemChanged: () => void;
+}
+
+type State =
+  | { readonly name: "opening"; readonly problem: string }
+  | { readonly name: "open"; readonly problem: string | undefined; readonly driver: DatastoreDriver };
+
+const RETRY_MS = 1000;
+const NOT_OPEN = "The datastore is not open yet";
+
+/** Opens, checks and initializes the datastore, retrying until it succeeds. */
+export class DatastoreConnection {
+  readonly #options: Options;
+  #state: State = { name: "opening", problem: NOT_OPEN };
+  #manifestProblems: readonly Problem[] = [];
+
+  constructor(options: Options) {
+    this.#options = options;
+  }
+
+  /** Why the datastore is not usable, or undefined if it is. */
+  get problem(): string | undefined {
+    return this.#state.problem;
+  }
+
+  /** Current problems with the files of a directory datastore. */
+  get manifestProblems(): readonly Problem[] {
+    return this.#manifestProblems;
+  }
+
+  /** Resolves when the datastore is open and initialized, or when `signal` aborts. Never rejects. */
+  async open(signal: AbortSignal): Promise<void> {
+    const { clock, logger } = this.#options;
+    while (!signal.aborted && this.#state.name === "opening") {
+      try {
+        await this.#attempt(signal);
+      } catch (error) {
+        if (signal.aborted) return;
+        const problem = `The datastore cannot be opened: ${messageOf(error)}`;
+        if (problem !== this.problem) logger.error("Cannot open the datastore, trying again", { error });
+        this.#setProblem(problem);
+        await sleep(clock, RETRY_MS, signal).catch(() => {});
+      }
+    }
+  }
+
+  /** Call after aborting `open` and stopping all readers of the driver. */
+  async close(): Promise<void> {
+    if (this.#state.name === "open") await this.#state.driver.close();
+  }
+
+  async #attempt(signal: AbortSignal): Promise<void> {
+    const { openWriter, openDatastore, onOpen } = this.#options;
+    const writer = await openWriter?.();
+    try {
+      const start =
+        writer && new DatastoreStart({ ...this.#options, writer, onProblem: (problem) => this.#setProblem(problem) });
+      await start?.mayServe(signal);
+      const driver = await openDatastore((problems) => (this.#manifestProblems = problems));
+      if (signal.aborted) {
+        await driver.close();
+        return;
+      }
+      onOpen(driver);
+      this.#state = { name: "open", driver, problem: undefined };
+      await start?.follow(signal);
+    } finally {
+      await writer?.close();
+    }
+  }
+
+  #setProblem(problem: string | undefined): void {
+    const state = this.#state;
+    this.#state = state.name === "open" ? { ...state, problem } : { ...state, problem: problem ?? NOT_OPEN };
+    this.#options.onProblemChanged();
+  }
+}

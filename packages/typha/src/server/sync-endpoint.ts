@@ -1,0 +1,183 @@
+import { createServer, type RequestListener, type Server } from "node:http";
+import { createServer as createHttpsServer } from "node:https";
+import type { Socket } from "node:net";
+import type { TLSSocket } from "node:tls";
+import { type Clock, hasCode, must } from "@bulrush/base";
+import { SYNC_PATH } from "@bulrush/proto";
+import { ROUTES, type ServerLoad } from "@bulrush/proto/admin";
+import type { Logger } from "@bulrush/service";
+import { clientCertificateProblem } from "./client-identity.ts";
+import { createHttpApp, requestListener } from "./http-app.ts";
+import type { LimitedLog } from "./limited-log.ts";
+import { peerName } from "./peer-name.ts";
+import type { ServerMetrics } from "./server-metrics.ts";
+import { readTlsMaterial, type SyncTlsSettings, tlsServerOptions } from "./tls-material.ts";
+import { TlsReloader } from "./tls-reloader.ts";
+import type { Transport } from "./transport.ts";
+import { createWebsocketUpgrader } from "./websocket-transport.ts";
+
+export interface SyncEndpointOptions {
+  /** Undefined for plain HTTP. */
+  readonly tls: SyncTlsSettings | undefined;
+  /** Time allowed for TLS, the upgrade and the hello together. */
+  readonly handshakeTimeoutMs: number;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** Rate-limited log for events that unauthenticated peers can cause. */
+  readonly log: LimitedLog;
+  readonly metrics: ServerMetrics;
+  /** Handles `/v1/load`. Undefined if rebalancing is disabled. */
+  readonly load?: ((reserve: string | undefined) => ServerLoad) | undefined;
+}
+
+interface Peer {
+  readonly name: string;
+  /** Why the peer's certificate is not acceptable for a sync client. */
+  readonly refusal: string | undefined;
+  /** The peer has this server's own identity. Always true without TLS. */
+  readonly isReplica: boolean;
+  /** Why the peer's HTTP request was refused. */
+  requestProblem?: string;
+}
+
+const MAX_HEAD_BYTES = 8 * 1024;
+
+/**
+ * The HTTP(S) server behind the sync port. It authenticates each connection and serves one request on it: the WebSocket
+ * upgrade or `/v1/load`. It does not listen or enforce deadlines; `SyncListener` does both.
+ *
+ * Invariant: `#peers` holds a connection from the end of its TLS handshake until its upgrade.
+ */
+export class SyncEndpoint {
+  /** Undefined without TLS. */
+  readonly certificates: TlsReloader | undefined;
+  readonly #options: SyncEndpointOptions;
+  readonly #server: Server;
+  readonly #peers = new WeakMap<Socket, Peer>();
+
+  /**
+   * @param onUpgraded Also receives peers with a refused certificate, so that the reason can be sent to them.
+   * @throws TyphaError TYPHA_TLS_FILE if the certificate files cannot be loaded.
+   */
+  constructor(options: SyncEndpointOptions, onUpgraded: (transport: Transport, refusal: string | undefined) => void) {
+    this.#options = options;
+    if (options.tls === undefined) {
+      this.#server = createServer({ maxHeaderSize: MAX_HEAD_BYTES });
+      this.#server.on("connection", (socket) => {
+        this.#track(socket, { name: peerName(socket), refusal: undefined, isReplica: true });
+        socket.resume();
+      });
+    } else [this.#server, this.certificates] = this.#createHttpsServer(options.tls);
+
+    const upgrade = createWebsocketUpgrader();
+    this.#server.maxRequestsPerSocket = 1;
+    this.#server.on("request", this.#createRoutes());
+    this.#server.on("upgrade", (request, socket, head) => {
+      const peer = must(this.#peers.get(request.socket), "the peer of an upgrade");
+      const result = upgrade(request, socket, head, peer.name);
+      if ("problem" in result) peer.requestProblem = result.problem;
+      else {
+        this.#peers.delete(request.socket);
+        onUpgraded(result.transport, peer.refusal);
+      }
+    });
+  }
+
+  /** Takes over a paused TCP connection. */
+  accept(socket: Socket): void {
+    this.#server.emit("connection", socket);
+  }
+
+  #createHttpsServer(settings: SyncTlsSettings): [Server, TlsReloader] {
+    const { handshakeTimeoutMs, clock, logger, metrics } = this.#options;
+    const material = readTlsMaterial(settings);
+    const server = createHttpsServer({
+      ...tlsServerOptions(material, handshakeTimeoutMs),
+      maxHeaderSize: MAX_HEAD_BYTES,
+    });
+    const certificates = new TlsReloader({
+      settings,
+      material,
+      clock,
+      logger,
+      onResult: (result) => metrics.certificates(result),
+      onReloaded: (renewed) => server.setSecureContext(tlsServerOptions(renewed, handshakeTimeoutMs)),
+    });
+    server.prependListener("tlsClientError", (error, socket) => this.#onTlsError(error, socket));
+    server.prependListener("secureConnection", (socket) => {
+      const { replicaRule } = certificates.material;
+      this.#track(socket, {
+        name: peerName(socket),
+        refusal: clientCertificateProblem(socket, settings.clientRule),
+        isReplica: replicaRule !== undefined && clientCertificateProblem(socket, replicaRule) === undefined,
+      });
+    });
+    return [server, certificates];
+  }
+
+  #createRoutes(): RequestListener {
+    const { load, logger } = this.#options;
+    const app = createHttpApp(logger);
+    app.addHook("onRequest", (_, reply, done) => {
+      void reply.header("connection", "close");
+      done();
+    });
+    app.route({
+      ...ROUTES.load,
+      handler: async ({ socket, query }, reply) => {
+        const peer = this.#peers.get(socket);
+        if (peer === undefined || (!peer.isReplica && peer.refusal !== undefined))
+          return reply.code(403).send({ error: "A Typha or client certificate is required" });
+        if (load === undefined) return reply.code(404).send({ error: "Rebalancing is disabled" });
+        // A client may read the load, but only a replica may reserve capacity.
+        return load(peer.isReplica ? query.reserve : undefined);
+      },
+    });
+    app.setNotFoundHandler(({ socket, url }, reply) => {
+      const error = `Expected a WebSocket upgrade at ${SYNC_PATH}`;
+      const peer = this.#peers.get(socket);
+      if (peer !== undefined) peer.requestProblem = error;
+      return reply
+        .code(url === SYNC_PATH ? 426 : 404)
+        .header("upgrade", "websocket")
+        .send({ error });
+    });
+    return requestListener(app);
+  }
+
+  #track(socket: Socket, peer: Peer): void {
+    this.#peers.set(socket, peer);
+    // Node responds to a malformed request itself, then destroys the socket with the parser's error.
+    socket.on("error", (error: NodeJS.ErrnoException) => {
+      if (error.code?.startsWith("HPE_") === true) peer.requestProblem = error.message;
+    });
+    socket.once("close", () => {
+      if (this.#peers.has(socket)) this.#reportRefusal(peer);
+    });
+  }
+
+  /** Logs and counts a connection that closed without an upgrade, unless it was a port probe or a load request. */
+  #reportRefusal({ name: peer, refusal, isReplica, requestProblem }: Peer): void {
+    const { log, metrics } = this.#options;
+    if (refusal !== undefined && !isReplica) {
+      metrics.rejected("identity");
+      log.warn("Client certificate refused", { peer, code: "identity", reason: refusal });
+    } else if (requestProblem !== undefined) {
+      metrics.rejected("upgrade");
+      log.warn("Upgrade refused", { peer, code: "upgrade", reason: requestProblem });
+    }
+  }
+
+  #onTlsError(error: Error, socket: TLSSocket & { readonly _parent?: Socket }): void {
+    const { logger, log, metrics } = this.#options;
+    // After a failed handshake only the underlying socket knows the address, and Node has no public accessor for it.
+    const peer = peerName(socket._parent ?? socket);
+    socket.destroy();
+    // TCP probes disconnect without sending anything.
+    if (hasCode(error, "ECONNRESET")) logger.debug("Peer left during the TLS handshake", { peer });
+    else {
+      metrics.rejected("tls");
+      log.warn("TLS handshake failed", { peer, code: "tls", reason: error.message });
+    }
+  }
+}

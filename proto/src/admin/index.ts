@@ -1,0 +1,20 @@
+export { connectionLimit, type LimitBasis } from "./connection-limit.ts";
+export { type ForecastInputs, forecastLimit } from "./limit-forecast.ts";
+export { ROUTES } from "./routes.ts";
+export type {
+  BalanceView,
+  CachesView,
+  CacheView,
+  ClientsView,
+  ClientView,
+  ComparedKV,
+  CompareRequest,
+  CompareResponse,
+  ConnectionLimit,
+  Infer,
+  LimitForecast,
+  NodesView,
+  PropagationView,
+  ServerLoad,
+  StatusView,
+} from "./schemas.ts";

@@ -1,0 +1,112 @@
+import * as v from "valibot";
+import {
+  caches,
+  clients,
+  compareRequest,
+  compareResponse,
+  doc,
+  forecast,
+  forecastQuery,
+  nodes,
+  serverLoad,
+  status,
+} from "./schemas.ts";
+
+const error = (description: string) => doc(v.object({ error: v.string() }), description);
+const probeResponses = { 200: doc(v.string(), "The check passes."), 503: doc(v.string(), "The check fails.") };
+
+/** Typha's HTTP routes. Each is tagged with the port that serves it. proto/openapi.json is generated from this table. */
+export const ROUTES = {
+  status: {
+    method: "GET",
+    url: "/api/v1/status",
+    schema: { tags: ["admin"], summary: "Get health and connection limits", response: { 200: status } },
+  },
+  clients: {
+    method: "GET",
+    url: "/api/v1/clients",
+    schema: { tags: ["admin"], summary: "List connected clients, oldest first", response: { 200: clients } },
+  },
+  caches: {
+    method: "GET",
+    url: "/api/v1/caches",
+    schema: { tags: ["admin"], summary: "List the cache of each syncer type", response: { 200: caches } },
+  },
+  nodes: {
+    method: "GET",
+    url: "/api/v1/nodes",
+    schema: { tags: ["admin"], summary: "List the Nodes that should run an agent", response: { 200: nodes } },
+  },
+  forecast: {
+    method: "GET",
+    url: "/api/v1/forecast",
+    schema: {
+      tags: ["admin"],
+      summary: "Forecast the connection limit for a cluster size",
+      querystring: forecastQuery,
+      response: { 200: forecast, 400: error("Invalid parameter.") },
+    },
+  },
+  snapshot: {
+    method: "GET",
+    url: "/api/v1/snapshot/:syncer",
+    schema: {
+      tags: ["admin"],
+      summary: "Download a snapshot",
+      description: "The x-bulrush-epoch, x-bulrush-sequence and x-bulrush-keys headers identify the snapshot.",
+      params: v.object({ syncer: v.string() }),
+      produces: ["application/octet-stream", "application/json"],
+      response: {
+        200: doc(v.unknown(), "Uncompressed sync frames, each preceded by its length as a big-endian uint32."),
+        404: error("Unknown syncer type."),
+        503: error("Too many downloads are in progress."),
+      },
+    },
+  },
+  compare: {
+    method: "POST",
+    url: "/api/v1/compare",
+    schema: {
+      tags: ["admin"],
+      summary: "Compare expected KVs with a cache",
+      body: compareRequest,
+      response: { 200: compareResponse, 400: error("Invalid body."), 404: error("Unknown syncer type.") },
+    },
+  },
+  openApi: {
+    method: "GET",
+    url: "/api/v1/openapi.json",
+    schema: { tags: ["admin"], summary: "Get this document", response: { 200: v.unknown() } },
+  },
+  liveness: {
+    method: "GET",
+    url: "/liveness",
+    schema: { tags: ["health"], summary: "Check liveness", produces: ["text/plain"], response: probeResponses },
+  },
+  readiness: {
+    method: "GET",
+    url: "/readiness",
+    schema: { tags: ["health"], summary: "Check readiness", produces: ["text/plain"], response: probeResponses },
+  },
+  metrics: {
+    method: "GET",
+    url: "/metrics",
+    schema: {
+      tags: ["metrics"],
+      summary: "Get Prometheus metrics",
+      produces: ["text/plain"],
+      response: { 200: v.string() },
+    },
+  },
+  load: {
+    method: "GET",
+    url: "/v1/load",
+    schema: {
+      tags: ["sync"],
+      summary: "Get the load of this replica",
+      description: "A replica that is about to hand over a client sets reserve to the client's syncer type.",
+      querystring: v.object({ reserve: v.optional(v.pipe(v.string(), v.regex(/^[a-z-]{0,32}$/))) }),
+      response: { 200: serverLoad, 403: error("Certificate not accepted."), 404: error("Rebalancing is disabled.") },
+    },
+  },
+} as const;

@@ -1,0 +1,198 @@
+/** Request and response schemas of Typha's HTTP API, and the types derived from them. */
+import * as v from "valibot";
+import { SYNCER_TYPES } from "@bulrush/model";
+
+type DeepReadonly<T> = T extends object ? { readonly [K in keyof T]: DeepReadonly<T[K]> } : T;
+
+/** The type of a value that has passed `Schema`. */
+export type Infer<Schema> = Schema extends v.GenericSchema ? DeepReadonly<v.InferOutput<Schema>> : unknown;
+
+/** Attaches the description that the OpenAPI document shows. */
+export function doc<Input, Output>(
+  schema: v.GenericSchema<Input, Output>,
+  description: string,
+): v.GenericSchema<Input, Output> {
+  return v.pipe(schema, v.description(description));
+}
+
+const count: v.GenericSchema<number> = v.pipe(v.number(), v.integer(), v.minValue(0));
+const timestamp: v.GenericSchema<string> = v.pipe(v.string(), v.isoTimestamp());
+const syncer = v.picklist(SYNCER_TYPES);
+const syncStatus = v.picklist(["wait-for-ready", "resync", "in-sync"]);
+const limitBasis = v.picklist(["formula", "observed"]);
+
+const protection = v.object({
+  workloads: doc(count, "Running local pods, protected or not."),
+  problems: v.array(v.object({ kind: v.string(), subject: v.string(), message: v.string(), remedy: v.string() })),
+  omitted: doc(count, "Problems that did not fit in the report."),
+});
+
+const client = v.object({
+  connectionId: doc(v.string(), "Appears in the logs of both sides."),
+  hostname: v.string(),
+  syncer,
+  info: doc(v.string(), "Program and version, as reported by the client."),
+  clientId: doc(v.string(), "Stable across reconnects of one process."),
+  peer: doc(v.string(), "Remote address and port."),
+  connectedAt: timestamp,
+  begunWith: doc(v.nullable(v.picklist(["deltas", "buckets", "snapshot"])), "Null before the welcome."),
+  inSnapshot: doc(v.boolean(), "The client is still receiving its snapshot."),
+  serverSequence: doc(count, "Newest sequence in the cache."),
+  sentSequence: doc(count, "Last sequence written to the socket."),
+  appliedSequence: doc(v.nullable(count), "Last sequence that the client acknowledged."),
+  protection: v.exactOptional(doc(protection, "From the last acknowledgment. Only agents report it.")),
+  lagMs: doc(count, "Age of the oldest change not yet written to the socket."),
+  bytesSent: count,
+  duplicate: doc(v.boolean(), "Another connected client uses the same node name."),
+});
+export type ClientView = Infer<typeof client>;
+
+export const clients = v.object({ clients: v.array(client) });
+export type ClientsView = Infer<typeof clients>;
+
+export const nodes = v.object({
+  nodes: doc(v.nullable(v.array(v.string())), "Sorted names. Null until the datastore is in sync."),
+});
+export type NodesView = Infer<typeof nodes>;
+
+const kind = v.object({
+  kind: v.string(),
+  status: syncStatus,
+  reason: doc(v.nullable(v.string()), "Why the kind is degraded. Null while it is healthy."),
+  code: doc(v.nullable(v.string()), "Code of the last error."),
+  since: doc(v.nullable(timestamp), "When the kind became degraded."),
+  unusable: doc(count, "Stored objects that are invalid."),
+  upstreamAgeMs: doc(v.nullable(count), "Time since the last datastore response."),
+  keys: count,
+});
+
+const latency = v.nullable(v.number());
+const propagation = v.object({ samples: count, p50Ms: latency, p90Ms: latency, p99Ms: latency, maxMs: latency });
+export type PropagationView = Infer<typeof propagation>;
+
+const cache = v.object({
+  syncer,
+  epoch: doc(v.string(), "Changes when Typha restarts."),
+  sequence: count,
+  status: syncStatus,
+  keys: count,
+  changedAt: doc(timestamp, "Time of the newest breadcrumb."),
+  upstreamAgeMs: doc(count, "The largest upstreamAgeMs of all kinds."),
+  flushWindowMs: doc(v.number(), "How long changes are currently batched."),
+  retained: doc(v.object({ breadcrumbs: count, oldestSequence: count, bytes: count }), "The resume buffer."),
+  updates: doc(count, "Updates since startup."),
+  skipped: doc(count, "No-op updates since startup."),
+  snapshotsGenerated: count,
+  snapshotsReused: count,
+  propagation: doc(propagation, "Recent latencies from reading a change to a client acknowledging it."),
+  kinds: v.array(kind),
+});
+export type CacheView = Infer<typeof cache>;
+
+export const caches = v.object({ caches: v.array(cache) });
+export type CachesView = Infer<typeof caches>;
+
+const connectionLimit = v.object({
+  limit: doc(count, "Streams above this number are handed over to other replicas."),
+  reason: v.picklist(["lone typha", "fraction+20%", "configured lower limit", "configured upper limit", "error"]),
+});
+export type ConnectionLimit = Infer<typeof connectionLimit>;
+
+const replica = v.object({
+  address: v.string(),
+  streams: doc(v.nullable(count), "Null if the replica does not respond."),
+  limit: v.nullable(count),
+  takesClients: v.boolean(),
+});
+
+const balance = v.object({
+  ...connectionLimit.entries,
+  typhas: doc(v.nullable(count), "Ready replicas. Null if they cannot be counted; see problem."),
+  nodes: v.nullable(count),
+  problem: v.nullable(v.string()),
+  settings: v.object({ lower: count, upper: count, syncerTypes: count, basis: limitBasis, levelling: v.boolean() }),
+  peers: v.array(replica),
+});
+export type BalanceView = Infer<typeof balance>;
+
+export const status = v.object({
+  name: v.string(),
+  version: v.string(),
+  startedAt: timestamp,
+  state: v.picklist(["starting", "running", "draining"]),
+  ready: v.boolean(),
+  live: v.boolean(),
+  health: doc(v.string(), "The table that /readiness returns."),
+  connections: v.object({ open: count, streaming: count, limit: doc(count, "Further clients are rejected.") }),
+  balance: doc(v.nullable(balance), "Null if rebalancing is disabled."),
+  problems: doc(v.array(v.string()), "Current problems with stored resources."),
+});
+export type StatusView = Infer<typeof status>;
+
+function queryInteger(min: number): v.GenericSchema<string, number> {
+  const message = `must be an integer from ${min} to 999999999`;
+  return v.pipe(v.string(message), v.regex(/^\d{1,9}$/, message), v.transform(Number), v.minValue(min, message));
+}
+
+export const forecastQuery = v.object({
+  typhas: queryInteger(0),
+  nodes: queryInteger(0),
+  lower: v.optional(queryInteger(1), "400"),
+  upper: v.optional(queryInteger(1), "10000"),
+  syncerTypes: v.optional(queryInteger(1), "4"),
+  basis: v.optional(limitBasis, "formula"),
+  connections: v.exactOptional(doc(queryInteger(0), "Actual connections. Required if basis is observed.")),
+});
+
+const limitWarning = v.object({
+  code: v.picklist([
+    "never-balances",
+    "drops-healthy",
+    "drops-healthy-without-one",
+    "rejects",
+    "no-nodes",
+    "lower-above-upper",
+  ]),
+  message: v.string(),
+});
+export type LimitWarning = Infer<typeof limitWarning>;
+
+export const forecast = v.object({
+  ...connectionLimit.entries,
+  connections: doc(count, "Connections of all replicas."),
+  mean: doc(v.nullable(v.number()), "Connections per replica. Null without replicas."),
+  ratio: doc(v.nullable(v.number()), "The limit divided by the mean. Null without replicas or connections."),
+  warnings: v.array(limitWarning),
+});
+export type LimitForecast = Infer<typeof forecast>;
+
+const MAX_COMPARED = 10_000;
+
+const comparedKV = v.union([
+  v.object({ path: v.string(), hash: doc(v.nullable(v.string()), "Base64 hash of the KV. Null expects no key.") }),
+  v.object({ path: v.string(), includes: doc(v.unknown(), "Fields that the value must contain.") }),
+]);
+export type ComparedKV = Infer<typeof comparedKV>;
+
+export const compareRequest = v.object({
+  syncer: v.string(),
+  kvs: v.pipe(v.array(comparedKV), v.maxLength(MAX_COMPARED)),
+});
+export type CompareRequest = Infer<typeof compareRequest>;
+
+export const compareResponse = v.object({
+  epoch: v.string(),
+  sequence: doc(count, "A client that has applied this sequence has every KV not listed in differing."),
+  status: syncStatus,
+  differing: doc(v.array(v.string()), "Paths that do not match the request."),
+});
+export type CompareResponse = Infer<typeof compareResponse>;
+
+export const serverLoad = v.object({
+  instance: doc(v.string(), "Random per process, so that a replica can recognize its own response."),
+  streams: count,
+  types: v.optional(doc(v.pipe(v.record(v.string(), count), v.maxEntries(16)), "Streams by syncer type.")),
+  limit: connectionLimit.entries.limit,
+  takesClients: doc(v.boolean(), "The replica is in sync and not shutting down."),
+});
+export type ServerLoad = Infer<typeof serverLoad>;
