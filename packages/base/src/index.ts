@@ -1,3 +1,4 @@
+export { abortable } from "./abortable.ts";
 export { assert, AssertionError, must, unreachable } from "./assert.ts";
 export { Backoff, type BackoffOptions } from "./backoff.ts";
 export { BoundedQueue } from "./bounded-queue.ts";

@@ -18,7 +18,6 @@ export { findLegacyData, type LegacyData, legacyDataError } from "./initialize/l
 export type { EtcdDatastoreConfig } from "./drivers/etcd/etcd-config.ts";
 export { type EtcdSettings, withEtcdSettings } from "./drivers/etcd/etcd-settings.ts";
 export type { DatastoreLogger } from "./api/logger.ts";
-export { loadKubeConfig } from "./drivers/kubernetes/client/load-kubeconfig.ts";
 export type { CalicoGroupVersion, KubernetesDatastoreConfig } from "./drivers/kubernetes/kubernetes-config.ts";
 export type { DatastoreContext } from "./api/context.ts";
 export { openDatastore, openDatastoreWriter, openStatusStore } from "./open.ts";

@@ -1,1 +1,16 @@
-export {};
+// This entry point loads no third-party library: agents use it to discover Typha.
+export { openTransport } from "./connect.ts";
+export { KubeError, type KubeErrorCode } from "./errors.ts";
+export {
+  type Collection,
+  collectionPath,
+  type KubeEvent,
+  listPages,
+  type ObjectPage,
+  openWatch,
+  operationName,
+  type Watch,
+  type WatchEnd,
+} from "./list-watch.ts";
+export type { KubeSettings } from "./settings.ts";
+export { KubeTransport } from "./transport.ts";

@@ -12,12 +12,10 @@ export type {
 export { formatServerAddress, parseServerAddress, type ServerAddress } from "./server-address.ts";
 export { type TLSMaterial, type TLSParameters, type TLSSource, tlsFromParameters } from "./tls.ts";
 export { addressServers } from "./discovery/address-servers.ts";
-export { inClusterSlices, type InClusterOptions } from "./discovery/in-cluster-slices.ts";
+export { sliceFeed } from "./discovery/slice-feed.ts";
 export {
   type ServiceServers,
   serviceServers,
-  type SliceEvent,
-  type SliceFeed,
 } from "./discovery/service-servers.ts";
 export type { ServerSource } from "./server-source.ts";
 export { chainOf, inspectFiles, type TLSFiles, type TLSFinding, type TLSSide } from "./tls/inspect-files.ts";

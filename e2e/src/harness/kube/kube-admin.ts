@@ -1,7 +1,10 @@
 import { readdirSync, readFileSync } from "node:fs";
-import { Agent, request } from "node:https";
+import { Agent } from "node:https";
 import { join } from "node:path";
+import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
+import { systemClock } from "@bulrush/base";
+import { KubeTransport } from "@bulrush/kube";
 
 const TIMEOUT_MS = 120_000;
 const CRDS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
@@ -42,11 +45,11 @@ export class KubeRefusal extends Error {
   }
 }
 
-function jsonOf(text: string): unknown {
+function jsonOf(body: string): unknown {
   try {
-    return JSON.parse(text) as unknown;
+    return JSON.parse(body) as unknown;
   } catch {
-    return text;
+    return body;
   }
 }
 
@@ -64,43 +67,27 @@ interface ApiResource {
   readonly namespaced: boolean;
 }
 
-/** The tests' own hands on a cluster: small, and nothing of what is under test. */
+/** Sets up and inspects a test cluster with raw requests, bypassing the datastore's conversions. */
 export class KubeAdmin {
-  readonly #options: KubeAdminOptions;
+  readonly #transport: KubeTransport;
   readonly #agent = new Agent({ keepAlive: true, maxSockets: 32 });
   readonly #resources = new Map<string, ApiResource>();
 
-  constructor(options: KubeAdminOptions) {
-    this.#options = options;
+  constructor({ url, caPem, token }: KubeAdminOptions) {
+    const credentials = { server: url, ca: caPem, headers: { authorization: `Bearer ${token}` }, agent: this.#agent };
+    this.#transport = new KubeTransport({ current: () => Promise.resolve(credentials) }, systemClock());
   }
 
-  /** Any request. Rejects only when there is no answer at all. */
-  request(method: string, path: string, body?: unknown, contentType = "application/json"): Promise<KubeAnswer> {
-    const { url, caPem, token } = this.#options;
-    const payload = body === undefined ? undefined : typeof body === "string" ? body : JSON.stringify(body);
-    return new Promise((resolve, reject) => {
-      const headers = {
-        authorization: `Bearer ${token}`,
-        accept: "application/json",
-        ...(payload !== undefined && { "content-type": contentType, "content-length": Buffer.byteLength(payload) }),
-      };
-      const options = { method, headers, ca: caPem, agent: this.#agent, timeout: TIMEOUT_MS };
-      const sent = request(new URL(path, url), options, (answer) => {
-        let text = "";
-        answer.setEncoding("utf8");
-        answer.on("data", (chunk: string) => {
-          text += chunk;
-        });
-        answer.on("error", reject);
-        answer.on("end", () => {
-          const isJson = (answer.headers["content-type"] ?? "").startsWith("application/json");
-          resolve({ status: answer.statusCode ?? 0, body: isJson ? jsonOf(text) : text });
-        });
-      });
-      sent.on("error", reject);
-      sent.on("timeout", () => sent.destroy(new Error(`${method} ${path}: no answer in ${TIMEOUT_MS / 1000} s`)));
-      sent.end(payload);
+  /** Sends any request. Rejects only if there is no response. */
+  async request(method: string, path: string, body?: unknown, contentType = "application/json"): Promise<KubeAnswer> {
+    const response = await this.#transport.send({
+      op: `${method} ${path}`,
+      method,
+      path,
+      headers: { "content-type": contentType, "user-agent": "e2e" },
+      body: typeof body === "string" ? body : JSON.stringify(body),
     });
+    return { status: response.status, body: jsonOf(await text(response.body)) };
   }
 
   /** @throws KubeRefusal with its status (409 when it is there). */

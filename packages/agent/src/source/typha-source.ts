@@ -1,5 +1,5 @@
-import type { Clock } from "@bulrush/base";
-import { type FelixConfig } from "@bulrush/config";
+import { assert, type Clock } from "@bulrush/base";
+import type { FelixConfig } from "@bulrush/config";
 import type { DatastoreConfig } from "@bulrush/datastore";
 import type { Logger } from "@bulrush/service";
 import {
@@ -8,10 +8,10 @@ import {
   formatServerAddress,
   type ServerSource,
   serviceServers,
+  sliceFeed,
   type SyncClientState,
   tlsFromParameters,
 } from "@bulrush/sync-client";
-import { serviceSlices } from "./service-slices.ts";
 import type { SourceFactory, SourceReport } from "./source.ts";
 
 /** The port of Typha's Service, by name: there is no setting for it on this side. */
@@ -84,13 +84,15 @@ function serversOf({ config, services, clock, random, logger }: TyphaSourceOptio
     const servers = addressServers(TyphaAddr);
     return () => ({ servers, close: () => Promise.resolve() });
   }
-  const datastore = services();
+  const kube = services();
+  assert(kube.type === "kubernetes", "Typha discovery uses the Kubernetes API");
   return () => {
-    const feed = serviceSlices({ datastore, namespace, serviceName, clock, logger });
+    const feed = sliceFeed({ kube, namespace, serviceName, clock });
     const servers = serviceServers({ feed, serviceName, portName: PORT_NAME, clock, random, logger });
-    const close = async (): Promise<void> => {
+    const close = (): Promise<void> => {
       servers.close();
-      await feed.close();
+      feed.close();
+      return Promise.resolve();
     };
     return { servers, close };
   };

@@ -1,10 +1,9 @@
-import { loadKubeConfig } from "@bulrush/datastore";
 import { AppsV1Api } from "@kubernetes/client-node";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { inputError } from "../errors.ts";
 import { readDaemonSetState } from "./daemon-set-state.ts";
-import { kubernetesSettings, request, timeoutMsOf, waitFor } from "./kubernetes.ts";
+import { connect, kubernetesSettings, request, timeoutMsOf, waitFor } from "./kubernetes.ts";
 
 const DEFAULT_TIMEOUT_SECONDS = 120;
 
@@ -25,7 +24,7 @@ export const checkInstall: Command = {
 async function run(args: Arguments, io: CommandIo): Promise<number> {
   const namespace = args.get("namespace") ?? "kube-system";
   const timeoutMs = timeoutMsOf(args, DEFAULT_TIMEOUT_SECONDS);
-  const kube = await loadKubeConfig(kubernetesSettings(io));
+  const kube = await connect(kubernetesSettings(io));
   const problems = await waitFor(io, timeoutMs, async () => {
     const typha = await request(
       `get Deployment ${namespace}/calico-typha`,

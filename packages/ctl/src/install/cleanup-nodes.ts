@@ -1,11 +1,10 @@
 import { readFile } from "node:fs/promises";
 import { messageOf } from "@bulrush/base";
-import { loadKubeConfig } from "@bulrush/datastore";
+import type { KubeClient } from "@bulrush/kube/client";
 import {
   AppsV1Api,
   BatchV1Api,
   CoreV1Api,
-  type KubeConfig,
   loadYaml,
   type V1DaemonSet,
   type V1OwnerReference,
@@ -14,7 +13,15 @@ import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { inputError } from "../errors.ts";
 import { readDaemonSetState } from "./daemon-set-state.ts";
-import { kubernetesSettings, type Progress, request, requestIfFound, timeoutMsOf, waitFor } from "./kubernetes.ts";
+import {
+  connect,
+  kubernetesSettings,
+  type Progress,
+  request,
+  requestIfFound,
+  timeoutMsOf,
+  waitFor,
+} from "./kubernetes.ts";
 
 const DEFAULT_TIMEOUT_SECONDS = 180;
 
@@ -42,7 +49,7 @@ async function run(args: Arguments, io: CommandIo): Promise<number> {
   const body = await readManifest(args.need("file"));
   const { metadata = {} } = body;
   const { name = "", namespace = "default" } = metadata;
-  const kube = await loadKubeConfig(kubernetesSettings(io));
+  const kube = await connect(kubernetesSettings(io));
   const apps = kube.makeApiClient(AppsV1Api);
   const deleteDaemonSet = (): Promise<unknown> =>
     requestIfFound(`delete DaemonSet ${namespace}/${name}`, apps.deleteNamespacedDaemonSet({ namespace, name }));
@@ -76,13 +83,13 @@ async function readManifest(file: string): Promise<V1DaemonSet> {
   }
 }
 
-async function referenceToJob(kube: KubeConfig, namespace: string, name: string): Promise<V1OwnerReference> {
+async function referenceToJob(kube: KubeClient, namespace: string, name: string): Promise<V1OwnerReference> {
   const batch = kube.makeApiClient(BatchV1Api);
   const job = await request(`get Job ${namespace}/${name}`, batch.readNamespacedJob({ namespace, name }));
   return { apiVersion: "batch/v1", kind: "Job", name, uid: job.metadata?.uid ?? "" };
 }
 
-async function observeCleanup(kube: KubeConfig, namespace: string, name: string): Promise<Progress> {
+async function observeCleanup(kube: KubeClient, namespace: string, name: string): Promise<Progress> {
   const { desired, ready, unready, rolledOut } = await readDaemonSetState(kube, namespace, name);
   const summary = `Cleaned ${ready} of ${desired} nodes`;
   const pending = unready.map(({ node, reason }) => `node ${node}: ${reason}`);
@@ -95,13 +102,13 @@ async function observeCleanup(kube: KubeConfig, namespace: string, name: string)
 }
 
 /** Ready=False still counts: a node without a CNI plugin runs host-network pods. */
-async function isReachable(kube: KubeConfig, name: string): Promise<boolean> {
+async function isReachable(kube: KubeClient, name: string): Promise<boolean> {
   const node = await request(`get Node ${name}`, kube.makeApiClient(CoreV1Api).readNode({ name }));
   return node.status?.conditions?.find(({ type }) => type === "Ready")?.status !== "Unknown";
 }
 
 /** Helm leaves the pod of `helm test` and the Job of a failed install behind. */
-async function deleteOtherHooks(kube: KubeConfig, namespace: string): Promise<void> {
+async function deleteOtherHooks(kube: KubeClient, namespace: string): Promise<void> {
   const pod = { namespace, name: "bulrush-test" };
   await requestIfFound(`delete Pod ${pod.name}`, kube.makeApiClient(CoreV1Api).deleteNamespacedPod(pod));
   const job = { namespace, name: "bulrush-initialize", propagationPolicy: "Background" };

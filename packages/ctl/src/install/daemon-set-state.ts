@@ -1,4 +1,5 @@
-import { AppsV1Api, CoreV1Api, type KubeConfig, type V1Pod } from "@kubernetes/client-node";
+import type { KubeClient } from "@bulrush/kube/client";
+import { AppsV1Api, CoreV1Api, type V1Pod } from "@kubernetes/client-node";
 import { request } from "./kubernetes.ts";
 
 /** A DaemonSet's rollout, by node. */
@@ -12,7 +13,7 @@ export interface DaemonSetState {
 }
 
 /** Reads a DaemonSet and its pods. @throws CtlError if a request fails. */
-export async function readDaemonSetState(kube: KubeConfig, namespace: string, name: string): Promise<DaemonSetState> {
+export async function readDaemonSetState(kube: KubeClient, namespace: string, name: string): Promise<DaemonSetState> {
   const { metadata, spec, status } = await request(
     `get DaemonSet ${namespace}/${name}`,
     kube.makeApiClient(AppsV1Api).readNamespacedDaemonSet({ namespace, name }),

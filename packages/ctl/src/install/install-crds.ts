@@ -1,4 +1,4 @@
-import { type CalicoGroupVersion, loadKubeConfig } from "@bulrush/datastore";
+import type { CalicoGroupVersion } from "@bulrush/datastore";
 import { CALICO_CRD_V1, CALICO_V3, customResourceDefinition, RESOURCE_DEFINITIONS } from "@bulrush/model";
 import {
   ApisApi,
@@ -9,7 +9,7 @@ import {
 } from "@kubernetes/client-node";
 import type { CommandIo } from "../cli/io.ts";
 import { inputError } from "../errors.ts";
-import { kubernetesSettings, request, requestIfFound, waitFor } from "./kubernetes.ts";
+import { connect, kubernetesSettings, request, requestIfFound, waitFor } from "./kubernetes.ts";
 
 // CRDs go through the untyped API because the typed one drops `enum`, `default` and `x-kubernetes-*` from plain JSON.
 const CRDS = { group: "apiextensions.k8s.io", version: "v1", plural: "customresourcedefinitions" } as const;
@@ -24,7 +24,7 @@ const DISCOVERY_TIMEOUT_MS = 120_000;
  */
 export async function installCrds(io: CommandIo): Promise<void> {
   const settings = kubernetesSettings(io);
-  const kube = await loadKubeConfig(settings);
+  const kube = await connect(settings);
   const api = kube.makeApiClient(CustomObjectsApi);
   const { groups } = await request("list API groups", kube.makeApiClient(ApisApi).getAPIVersions());
   // Typha also prefers the older group: Calico's API server presents it under the newer name.

@@ -1,17 +1,26 @@
 import { messageOf, sleep, systemClock } from "@bulrush/base";
 import { datastoreConfigFromEnvironment, type KubernetesDatastoreConfig } from "@bulrush/datastore";
-import { ApiException } from "@kubernetes/client-node";
+import { KubeError, openTransport } from "@bulrush/kube";
+import { KubeClient } from "@bulrush/kube/client";
 import type { Arguments } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { CtlError, inputError, usageError } from "../errors.ts";
 
 const POLL_INTERVAL_MS = 1000;
+/** Cleanup reads every pending Node on each poll, for which the default limit is too low. */
+const REQUESTS_PER_SECOND = 50;
 
 /** The Kubernetes connection settings in the environment. @throws CtlError if it selects another datastore. */
 export function kubernetesSettings(io: CommandIo): KubernetesDatastoreConfig {
   const config = datastoreConfigFromEnvironment({ DATASTORE_TYPE: "kubernetes", ...io.env });
   if (config.type !== "kubernetes") throw usageError(`This needs DATASTORE_TYPE=kubernetes, not ${config.type}`);
   return config;
+}
+
+/** Creates an API client. Its idle connections do not keep the process alive. @throws CtlError for invalid settings. */
+export async function connect(settings: KubernetesDatastoreConfig): Promise<KubeClient> {
+  const transport = openTransport({ qps: REQUESTS_PER_SECOND, ...settings }, systemClock({ keepAlive: true }));
+  return new KubeClient(await request("configure the Kubernetes client", transport));
 }
 
 /** Awaits an API request. @throws CtlError "Failed to OPERATION: reason". */
@@ -28,19 +37,16 @@ export function requestIfFound<T>(operation: string, response: Promise<T>): Prom
   return request(
     operation,
     response.catch((error: unknown) => {
-      if (error instanceof ApiException && error.code === 404) return undefined;
+      if (error instanceof KubeError && error.code === "KUBE_NOT_FOUND") return undefined;
       throw error;
     }),
   );
 }
 
 function reasonOf(error: unknown): string {
-  if (!(error instanceof ApiException)) return messageOf(error);
-  try {
-    return `${error.code} ${(JSON.parse(String(error.body)) as { message: string }).message}`;
-  } catch {
-    return `HTTP status ${error.code}`;
-  }
+  if (!(error instanceof KubeError)) return messageOf(error);
+  const { status } = error.data;
+  return typeof status === "number" ? `${status} ${error.detail}` : error.detail;
 }
 
 /** One observation of work in progress. */

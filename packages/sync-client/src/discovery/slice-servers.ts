@@ -13,11 +13,11 @@ export function sliceServers(
   { serviceName, portName }: { readonly serviceName: string; readonly portName: string },
 ): readonly ServerAddress[] {
   const found = new Map<string, ServerAddress>();
-  for (const { metadata, endpoints = [], ports = [] } of slices) {
+  for (const { metadata, endpoints, ports } of slices) {
     if (metadata.labels?.[SERVICE_LABEL] !== serviceName) continue;
-    const port = ports.find(({ name, protocol = "TCP" }) => name === portName && protocol === "TCP")?.port;
+    const port = ports?.find(({ name, protocol = "TCP" }) => name === portName && protocol === "TCP")?.port;
     if (port === undefined) continue;
-    for (const { addresses = [], conditions = {}, nodeName } of endpoints) {
+    for (const { addresses = [], conditions = {}, nodeName } of endpoints ?? []) {
       if (conditions.ready === false) continue;
       for (const host of addresses)
         found.set(`${host} ${port}`, { host, port, ...(nodeName !== undefined && { nodeName }) });

@@ -10,7 +10,7 @@ import type {
   WatchStream,
 } from "../../api/driver.ts";
 import { DatastoreError } from "../../api/errors.ts";
-import { Pacer } from "../kubernetes/driver/pacer.ts";
+import { Pacer } from "../common/pacer.ts";
 import { SkippedObjects } from "../common/skipped-objects.ts";
 import { Slots } from "../common/slots.ts";
 import { ALLOW_PROFILE } from "../common/allow-profile.ts";

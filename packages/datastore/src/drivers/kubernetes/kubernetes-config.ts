@@ -1,52 +1,18 @@
+import type { KubeSettings } from "@bulrush/kube";
 import { DatastoreError } from "../../api/errors.ts";
 
 /** The two ways in which Calico's kinds are served as CRDs. */
 export type CalicoGroupVersion = "crd.projectcalico.org/v1" | "projectcalico.org/v3";
 
-/** Requests a second where nothing says otherwise, and how many may come at once. */
-export const DEFAULT_QPS = 5;
-export const DEFAULT_BURST = 100;
-
-/**
- * How the API server is reached and read. All fields are optional: without a kubeconfig and without a server it is
- * `.kube/config` in the home directory, else the pod's own account.
- */
-export interface KubernetesDatastoreConfig {
+/** How the API server is reached and read. */
+export interface KubernetesDatastoreConfig extends KubeSettings {
   readonly type: "kubernetes";
-  /** Files, the first one that names a thing wins (KUBECONFIG). */
-  readonly kubeconfig?: readonly string[];
-  /** The contents of a kubeconfig; wins over `kubeconfig`. */
-  readonly kubeconfigInline?: string;
-  /** Where `.kube/config` is looked for (HOME). */
-  readonly home?: string;
-  /** KUBERNETES_SERVICE_HOST and _PORT, which a pod has. */
-  readonly inCluster?: { readonly host: string; readonly port: string };
-  /** Folder of the pod's token and CA. Default /var/run/secrets/kubernetes.io/serviceaccount. */
-  readonly serviceAccountDirectory?: string;
-  /** The rest overrides what a kubeconfig says. K8S_API_ENDPOINT, a URL. */
-  readonly server?: string;
-  /** A bearer token. */
-  readonly token?: string;
-  /** PEM files: of the client, and of the CA that the server's certificate goes up to. */
-  readonly keyFile?: string;
-  readonly certFile?: string;
-  readonly caFile?: string;
-  /** Default false. Needed for `http:` too. */
-  readonly insecureSkipTlsVerify?: boolean;
-  /** Which context of the kubeconfig. Default: its current one. */
-  readonly context?: string;
-  /** Requests a second. Default 5. */
-  readonly qps?: number;
-  /** Requests at once after a pause. Default 100. */
-  readonly burst?: number;
   /** Default: what the server has. */
   readonly apiGroup?: CalicoGroupVersion;
   /** FELIX_INTERFACEPREFIX. Default "cali". */
   readonly interfacePrefix?: string;
   /** Tunnel addresses and IPAM blocks come from the pod CIDRs of nodes. Default false. */
   readonly usePodCIDR?: boolean;
-  /** Full lists that run at the same time. Default 1. */
-  readonly listConcurrency?: number;
   /**
    * How full lists are read. "auto": as streams where the server is known to have them, in pages otherwise and after a
    * stream failed. Default "auto".

@@ -1,7 +1,8 @@
 import type { Clock } from "@bulrush/base";
-import type { DatastoreConfig } from "../../config.ts";
+import { openTransport } from "@bulrush/kube";
 import { datastoreCodeOf, DatastoreError } from "../../api/errors.ts";
-import { openKubeClient } from "./client/open-client.ts";
+import { throwAsDatastoreError, toDatastoreError } from "./errors.ts";
+import type { KubernetesDatastoreConfig } from "./kubernetes-config.ts";
 
 const CONDITION = "NetworkUnavailable";
 const REASON = "BulrushIsUp";
@@ -18,7 +19,7 @@ export interface NodeNetwork {
 }
 
 interface NodeTarget {
-  readonly datastore: DatastoreConfig;
+  readonly datastore: KubernetesDatastoreConfig | { readonly type: "file" | "etcdv3" };
   readonly node: string;
   readonly clock: Clock;
   /** Cancels the requests. */
@@ -81,16 +82,17 @@ function annotationsOf(addresses: NodeNetwork["addresses"]): NodeChange["annotat
 }
 
 async function patchNode(target: NodeTarget, plan: (state: NodeState) => NodeChange): Promise<boolean> {
-  const { clock, datastore, node, signal = new AbortController().signal } = target;
+  const { clock, datastore, node, signal } = target;
   if (datastore.type !== "kubernetes")
     throw new DatastoreError(`Pod networking needs the Kubernetes datastore, not ${datastore.type}`, {
       code: "DATASTORE_BAD_CONFIG",
     });
-  const client = await openKubeClient(datastore, clock);
+  // Every agent that provides pod networking runs this, so it avoids the memory cost of client-node.
+  const transport = await openTransport(datastore, clock).catch(throwAsDatastoreError);
   try {
-    const limits = { signal, answerTimeoutMs: TIMEOUT_MS };
+    const limits = { signal, timeoutMs: TIMEOUT_MS };
     const path = `/api/v1/nodes/${encodeURIComponent(node)}`;
-    const { metadata, status } = (await client.json({ op: `Get Node ${node}`, path, ...limits })) as {
+    const { metadata, status } = (await transport.fetch({ op: `Get Node ${node}`, path, ...limits })) as {
       metadata?: { annotations?: Record<string, string> };
       status?: { conditions?: { type: string; status?: string; reason?: string }[] };
     };
@@ -101,20 +103,22 @@ async function patchNode(target: NodeTarget, plan: (state: NodeState) => NodeCha
     });
     const changed = Object.entries(annotations).filter(([name, value]) => (current[name] ?? null) !== value);
     if (changed.length === 0 && condition === undefined) return false;
-    await client.json({
+    await transport.fetch({
       op: `Patch the status of Node ${node}`,
       method: "PATCH",
       path: `${path}/status`,
       // A strategic merge patch merges conditions by type, which preserves the kubelet's.
-      contentType: "application/strategic-merge-patch+json",
-      body: {
+      headers: { "content-type": "application/strategic-merge-patch+json" },
+      body: JSON.stringify({
         metadata: { annotations: Object.fromEntries(changed) },
         ...(condition && { status: { conditions: [{ type: CONDITION, ...condition }] } }),
-      },
+      }),
       ...limits,
     });
     return true;
+  } catch (error) {
+    throw toDatastoreError(error);
   } finally {
-    client.close();
+    transport.close();
   }
 }

@@ -1,4 +1,4 @@
-import { type Clock, must } from "@bulrush/base";
+import { abortable, type Clock, must } from "@bulrush/base";
 import { DatastoreError } from "../../../api/errors.ts";
 import type { DatastoreLogger } from "../../../api/logger.ts";
 import type { EtcdDatastoreConfig } from "../etcd-config.ts";
@@ -7,7 +7,6 @@ import { type Endpoint, formatEndpoint } from "./endpoint.ts";
 import { findEndpoints, hasCertificates, type ResolveSrv } from "./find-endpoints.ts";
 import { Member, type WatchCall } from "./member.ts";
 import type { Method } from "./methods.ts";
-import { orAborted } from "./or-aborted.ts";
 import { isClosed, isOfMember, isOfToken, rpcError } from "./rpc-error.ts";
 
 export interface EtcdClientOptions {
@@ -117,7 +116,7 @@ export class EtcdClient {
     this.#connecting ??= this.#open().finally(() => {
       this.#connecting = undefined;
     });
-    return orAborted(this.#connecting, signal);
+    return abortable(this.#connecting, signal);
   }
 
   async #open(): Promise<Member> {

@@ -6,12 +6,11 @@ import {
   credentials as grpcCredentials,
   Metadata,
 } from "@grpc/grpc-js";
-import type { Clock } from "@bulrush/base";
+import { abortable, type Clock } from "@bulrush/base";
 import { DatastoreError } from "../../../api/errors.ts";
 import { targetNameOf } from "./credentials.ts";
 import { type Endpoint, formatEndpoint, hostAndPort } from "./endpoint.ts";
 import { AUTHENTICATE, type Method, STATUS, WATCH_PATH } from "./methods.ts";
-import { orAborted } from "./or-aborted.ts";
 import { decodeMessage, encodeMessage } from "./protobuf.ts";
 import { detailsOf } from "./rpc-error.ts";
 
@@ -128,7 +127,7 @@ export class Member {
     this.#token ??= this.#logIn(this.#login, NEVER);
     const token = this.#token;
     try {
-      return await orAborted(token, signal);
+      return await abortable(token, signal);
     } catch (error) {
       if (this.#token === token) this.#token = undefined;
       throw error;

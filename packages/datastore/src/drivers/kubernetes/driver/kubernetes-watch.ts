@@ -1,150 +1,114 @@
 import type { ConversionOptions } from "@bulrush/convert";
+import type { KubeEvent, Watch, WatchEnd } from "@bulrush/kube";
 import type { WatchEvent, WatchStream } from "../../../api/driver.ts";
-import { joinRevisions } from "./composite-revision.ts";
-import { opOf } from "./list-source.ts";
-import { rawEvents, type RawEvent } from "./raw-events.ts";
-import { readObject } from "./read-object.ts";
 import type { SkippedObjects } from "../../common/skipped-objects.ts";
-import type { Selection } from "./source.ts";
-import type { WatchLines } from "./watch-lines.ts";
+import { toDatastoreError } from "../errors.ts";
+import { readObject } from "./read-object.ts";
+import { joinRevisions, type Selection } from "./source.ts";
 
-/** One of the watches that a kind is made from. */
-export interface Half {
+/** The watch of one of a kind's sources. */
+export interface SourceWatch {
   readonly selection: Selection;
-  readonly lines: WatchLines;
-  /** Where it stands. */
-  readonly revision: string;
+  readonly events: Watch;
+  /** The revision of the last event that was returned. */
+  revision: string;
+  sawBookmark: boolean;
 }
 
-export interface KubernetesWatchOptions {
-  readonly halves: readonly Half[];
+interface KubernetesWatchOptions {
+  readonly watches: readonly SourceWatch[];
+  /** Aborts the requests of `watches`. */
+  readonly controller: AbortController;
   readonly conversion: ConversionOptions;
   readonly skipped: SkippedObjects;
   /** Only this item. */
   readonly name: string | undefined;
-  /** A watch of the halves is over, but not because its reader closed it. `isProper`: the server has ended it. */
-  readonly onEnd: (end: HalfEnd) => void;
-}
-
-/** How the watch of one half went. */
-export interface HalfEnd {
-  readonly selection: Selection;
-  readonly hasHeardBookmark: boolean;
-  /** The server ended it, or it was well when the other half ended. */
-  readonly isProper: boolean;
-  /** It was silent for too long. */
-  readonly isIdle: boolean;
+  /** Called for every watch when the first one ends; the others count as completed. Not called after `close`. */
+  readonly onEnd: (watch: SourceWatch, end: WatchEnd) => void;
 }
 
 /**
- * The watches of a kind as one stream.
+ * Merges the watches of a kind into one stream of converted items, which ends when any of them ends. A lost connection
+ * is not an error: the reader resumes from the last revision.
  *
- *     namespaces      ── lines ─┐
- *                               ├─> read, convert ─> events, each with the place of both: "12/345"
- *     serviceaccounts ── lines ─┘
- *
- * It ends when one of them ends, and it ends without an error when the connection was cut: whoever reads goes on from
- * the last revision, in which each has its own part.
- *
- * Invariant: `#revisions` is where the events that were given out have come to, one entry a half.
+ * Invariant: until the stream ends, each watch has either one read in flight or one entry in `#ready`.
  */
 export class KubernetesWatch implements WatchStream {
   readonly #options: KubernetesWatchOptions;
-  readonly #revisions: string[];
-  readonly #bookmarked = new Set<number>();
-  #isClosed = false;
+  readonly #ready: (readonly [SourceWatch, IteratorResult<readonly KubeEvent[], WatchEnd>])[] = [];
+  #wake: (() => void) | undefined;
 
   constructor(options: KubernetesWatchOptions) {
     this.#options = options;
-    this.#revisions = options.halves.map(({ revision }) => revision);
+    for (const watch of options.watches) void this.#prefetch(watch);
   }
 
   async next(): Promise<readonly WatchEvent[] | undefined> {
-    const { halves } = this.#options;
-    for (;;) {
-      for (const [i, { lines }] of halves.entries()) {
-        const piece = lines.take();
-        if (piece === undefined) continue;
-        const events = this.#read(i, piece);
+    const { watches, controller, onEnd } = this.#options;
+    while (!controller.signal.aborted) {
+      const ready = this.#ready.shift();
+      if (ready === undefined) {
+        await new Promise<void>((resolve) => (this.#wake = resolve));
+        continue;
+      }
+      const [watch, result] = ready;
+      if (result.done === true) {
+        for (const one of watches) onEnd(one, one === watch ? result.value : "completed");
+        this.close();
+      } else {
+        void this.#prefetch(watch);
+        const events = this.#convertAll(watch, result.value);
         if (events.length > 0) return events;
       }
-      const ended = halves.find(({ lines }) => lines.end !== undefined && !lines.hasLines);
-      if (ended !== undefined) return this.#ended(ended);
-      await new Promise<void>((resolve) => {
-        for (const { lines } of halves) lines.onChange = resolve;
-        // One may have changed while another was read.
-        if (halves.some(({ lines }) => lines.hasLines || lines.end !== undefined)) resolve();
-      });
     }
+    return undefined;
   }
 
   close(): void {
-    this.#isClosed = true;
-    for (const { lines } of this.#options.halves) lines.close();
+    this.#options.controller.abort();
   }
 
-  #ended({ lines: { end } }: Half): readonly WatchEvent[] | undefined {
-    if (this.#isClosed) return undefined;
-    for (const [i, half] of this.#options.halves.entries()) {
-      const own = half.lines.end;
-      this.#options.onEnd({
-        selection: half.selection,
-        hasHeardBookmark: this.#bookmarked.has(i),
-        isProper: own === undefined || own === "ended",
-        isIdle: own === "idle",
-      });
+  async #prefetch(watch: SourceWatch): Promise<void> {
+    this.#ready.push([watch, await watch.events.next()]);
+    this.#wake?.();
+  }
+
+  #convertAll(watch: SourceWatch, batch: readonly KubeEvent[]): WatchEvent[] {
+    const events: WatchEvent[] = [];
+    for (const raw of batch) {
+      const event = this.#convert(watch, raw);
+      if (event === undefined) continue;
+      if (event.type === "bookmark" && events.at(-1)?.type === "bookmark") events.pop();
+      events.push(event);
+      if (event.type === "error") break;
     }
-    this.close();
-    return typeof end === "object" ? [{ type: "error", error: end }] : undefined;
+    return events;
   }
 
-  #read(half: number, piece: Buffer): readonly WatchEvent[] {
-    const { halves } = this.#options;
-    const out: WatchEvent[] = [];
-    const selection = halves[half]?.selection;
-    if (selection === undefined) return out;
-    for (const event of rawEvents(piece, opOf("Watch", selection))) {
-      const made = this.#event(half, event, selection);
-      if (made === undefined) continue;
-      // Many in a row of what nobody sees come to one.
-      if (made.type === "bookmark" && out.at(-1)?.type === "bookmark") out.pop();
-      out.push(made);
-      if (made.type === "error") break;
+  #convert(watch: SourceWatch, event: KubeEvent): WatchEvent | undefined {
+    if (event.type === "error") return { type: "error", error: toDatastoreError(event.error) };
+    if (event.type === "bookmark") {
+      watch.sawBookmark = true;
+      return { type: "bookmark", revision: this.#advance(watch, event.revision) };
     }
-    return out;
-  }
-
-  #event(half: number, event: RawEvent, { source }: Selection): WatchEvent | undefined {
-    switch (event.type) {
-      case "error":
-        return event;
-      case "bookmark":
-        this.#bookmarked.add(half);
-        return { type: "bookmark", revision: this.#moveTo(half, event.revision) };
-      default: {
-        const { conversion, skipped, name } = this.#options;
-        const read = readObject(event.object, source, conversion);
-        switch (read.type) {
-          case "unreadable":
-            skipped.add(source.plural, source.kind, read.message);
-            if (event.type === "deleted") return { type: "deleted", item: undefined, revision: "" };
-            return read.revision === "" ? undefined : { type: "bookmark", revision: this.#moveTo(half, read.revision) };
-          case "hidden":
-            return { type: "bookmark", revision: this.#moveTo(half, read.revision) };
-          case "item": {
-            const { item } = read;
-            const revision = this.#moveTo(half, item.revision);
-            if (name !== undefined && item.name !== name) return { type: "bookmark", revision };
-            if (event.type !== "deleted") return { type: event.type, item, revision };
-            return { type: "deleted", item: { kind: item.kind, namespace: item.namespace, name: item.name }, revision };
-          }
-        }
-      }
+    const { conversion, skipped, name } = this.#options;
+    const { source } = watch.selection;
+    const read = readObject(event.object, source, conversion);
+    if (read.type === "unreadable") {
+      skipped.add(source.plural, source.kind, read.message);
+      if (event.type === "deleted") return { type: "deleted", item: undefined, revision: "" };
+      if (read.revision === "") return undefined;
     }
+    if (read.type !== "item") return { type: "bookmark", revision: this.#advance(watch, read.revision) };
+    const { item } = read;
+    const revision = this.#advance(watch, item.revision);
+    if (name !== undefined && item.name !== name) return { type: "bookmark", revision };
+    if (event.type !== "deleted") return { type: event.type, item, revision };
+    return { type: "deleted", item: { kind: item.kind, namespace: item.namespace, name: item.name }, revision };
   }
 
-  #moveTo(half: number, revision: string): string {
-    this.#revisions[half] = revision;
-    return joinRevisions(this.#revisions);
+  #advance(watch: SourceWatch, revision: string): string {
+    watch.revision = revision;
+    return joinRevisions(this.#options.watches.map((one) => one.revision));
   }
 }

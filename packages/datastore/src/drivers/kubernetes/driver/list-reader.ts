@@ -1,132 +1,134 @@
-import { datastoreCodeOf, DatastoreError } from "../../../api/errors.ts";
+import { hasCode } from "@bulrush/base";
+import {
+  type Collection,
+  collectionPath,
+  KubeError,
+  type KubeTransport,
+  listPages,
+  type ObjectPage,
+  openWatch,
+  operationName,
+} from "@bulrush/kube";
+import { DatastoreError } from "../../../api/errors.ts";
 import type { DatastoreLogger } from "../../../api/logger.ts";
-import type { Discovery } from "../client/discovery.ts";
-import type { KubeClient } from "../client/kube-client.ts";
-import { listSource, opOf, type RawPage, type SourceListRequest } from "./list-source.ts";
-import { pathOf, type Selection } from "./source.ts";
-import { NoListStream, streamSource } from "./stream-source.ts";
+import type { Discovery } from "../discovery.ts";
+import { notServed, toDatastoreError } from "../errors.ts";
+import { collectionOf, type Selection } from "./source.ts";
 
-export interface ListReadRequest extends Omit<SourceListRequest, "isPaged" | "needs"> {
-  readonly selection: Selection;
-}
+const STREAM_OPTIONS = { sendInitialEvents: true, idleMs: 30_000, timeoutSeconds: 600 };
+/** A chunk of a stream holds only a few objects, and every page has a fixed cost downstream. */
+const MIN_STREAMED_PAGE_SIZE = 50;
+/** After a list has expired between two pages, the next attempt needs fewer requests. */
+const LARGE_PAGE_SIZE = 5000;
 
-export interface ListReaderOptions {
-  readonly client: KubeClient;
+interface ListReaderOptions {
+  readonly transport: KubeTransport;
   readonly discovery: Discovery;
   readonly logger: DatastoreLogger | undefined;
-  /** False: never as streams. */
   readonly mayStream: boolean;
 }
 
 /**
- * Reads one list of the API server in the way that costs least.
- *
- *     known to be missing ─ the server still does not have it ────────────────────────────> DATASTORE_NOT_FOUND
- *          │ no                                                                                     ^
- *          v                                                                                        │
- *     as a stream, where the server has them ─ refused, or no end ─┐                 404, and the server says so too
- *          │                                                       v                                │
- *          └──────────────> complete <─────────────────────── in pages ─────────────────────────────┘
- *                                                    in one answer, after a state was forgotten between two pages
- *
- * A list that fails after its first page fails as a whole: what has been given out may have been deleted by the time
- * that another way begins. The next try goes that other way.
- *
- * Invariant: a path is in `#unpaged` or `#unstreamed` only between such a failure and the next complete list.
+ * Lists a collection as a stream (`sendInitialEvents`), which is cheapest for the server, or else in pages. A list that
+ * fails after its first page fails as a whole, because the objects already returned may be stale.
  */
 export class ListReader {
   readonly #options: ListReaderOptions;
-  readonly #missing = new Set<string>();
-  readonly #unpaged = new Set<string>();
-  readonly #unstreamed = new Set<string>();
-  /** The server has refused to stream. */
-  #isStreamless = false;
+  /** By collection path. Selects the strategy of the next attempt, and is cleared by a complete list. */
+  readonly #lastFailure = new Map<string, "not-served" | "stream-failed" | "expired">();
+  #mayStream: boolean;
 
   constructor(options: ListReaderOptions) {
     this.#options = options;
+    this.#mayStream = options.mayStream;
   }
 
-  /** Pages of all objects of the selection; the last one has the revision. */
-  async *read(request: ListReadRequest): AsyncGenerator<RawPage, void, undefined> {
-    const { selection, signal } = request;
-    const path = pathOf(selection.source);
-    await this.#checkMissing(selection, path, signal);
-    let pages = 0;
+  /** @throws DatastoreError; DATASTORE_NOT_FOUND only if discovery does not list the resource type either. */
+  async *read(selection: Selection, revision: string, signal: AbortSignal): AsyncGenerator<ObjectPage> {
+    const { discovery } = this.#options;
+    const collection = collectionOf(selection);
+    const path = collectionPath(collection);
+    if (this.#lastFailure.get(path) === "not-served" && (await discovery.serves(collection, signal)) === false)
+      throw notServed(collection);
+    let hasPages = false;
     try {
-      for await (const page of this.#stream(request, path)) {
-        pages++;
+      for await (const page of this.#pages(collection, revision, signal)) {
+        hasPages = true;
         yield page;
       }
-      this.#unpaged.delete(path);
-      this.#unstreamed.delete(path);
-    } catch (error) {
-      if (signal.aborted) throw error;
-      throw await this.#failure(error, selection, path, pages > 0, signal);
-    }
-  }
-
-  async *#stream(request: ListReadRequest, path: string): AsyncGenerator<RawPage, void, undefined> {
-    const { client, logger } = this.#options;
-    const { needs } = request.selection.source;
-    let pages = 0;
-    if (await this.#canStream(path, request.signal)) {
-      try {
-        for await (const page of streamSource(client, { ...request, needs })) {
-          pages++;
-          yield page;
-        }
-        return;
-      } catch (error) {
-        if (!(error instanceof NoListStream) || request.signal.aborted) throw error;
-        logger?.info("A list could not be streamed and is read in pages", { reason: error.message });
-        if (error.isRefused) this.#isStreamless = true;
-        else this.#unstreamed.add(path);
-        const op = opOf("List", request.selection);
-        if (pages > 0) throw new DatastoreError(error.message, { code: "DATASTORE_FAILED", op, cause: error });
+      this.#lastFailure.delete(path);
+    } catch (cause) {
+      if (hasPages && hasCode(cause, "KUBE_EXPIRED")) this.#lastFailure.set(path, "expired");
+      if (!hasCode(cause, "KUBE_NOT_FOUND")) throw toDatastoreError(cause);
+      // Treating a kind as absent deletes all of its objects downstream, so a single 404 is not enough.
+      if (hasPages || (await discovery.serves(collection, signal))) {
+        const message = `${operationName("List", collection)}: 404 Not Found, although discovery lists the resource`;
+        throw new DatastoreError(message, { code: "DATASTORE_FAILED", cause });
       }
+      this.#lastFailure.set(path, "not-served");
+      if (selection.source.isCalico) discovery.forgetGroup();
+      throw notServed(collection);
     }
-    yield* listSource(client, { ...request, needs, isPaged: !this.#unpaged.has(path) });
   }
 
-  async #canStream(path: string, signal: AbortSignal): Promise<boolean> {
-    const { mayStream, discovery } = this.#options;
-    if (!mayStream || this.#isStreamless || this.#unstreamed.has(path)) return false;
-    return discovery.hasListStreams(signal);
-  }
-
-  /** What was not there a while ago is looked for in the server's own list of what it has. */
-  async #checkMissing({ source }: Selection, path: string, signal: AbortSignal): Promise<void> {
-    if (!this.#missing.has(path)) return;
-    const isServed = await this.#options.discovery.serves(source.apiVersion, source.plural, signal);
-    if (isServed === false) throw this.#notThere(source.apiVersion, source.plural);
-    this.#missing.delete(path);
-  }
-
-  async #failure(
-    error: unknown,
-    { source }: Selection,
-    path: string,
-    hasPages: boolean,
-    signal: AbortSignal,
-  ): Promise<unknown> {
-    const { discovery } = this.#options;
-    const code = datastoreCodeOf(error);
-    if (code === "DATASTORE_EXPIRED" && hasPages) this.#unpaged.add(path);
-    if (code !== "DATASTORE_NOT_FOUND") return error;
-    // An empty list takes everything away from whoever reads: a lone 404 is not enough for that.
-    const isServed = hasPages || (await discovery.serves(source.apiVersion, source.plural, signal));
-    if (isServed === true) {
-      const op = `List ${source.plural}`;
-      const message = `${op}: not found, though the server says that it has it`;
-      return new DatastoreError(message, { code: "DATASTORE_FAILED", op, cause: error });
+  async *#pages(collection: Collection, revision: string, signal: AbortSignal): AsyncGenerator<ObjectPage> {
+    const { transport, discovery, logger } = this.#options;
+    const path = collectionPath(collection);
+    const lastFailure = this.#lastFailure.get(path);
+    if (this.#mayStream && lastFailure !== "stream-failed" && (await discovery.supportsStreamingLists(signal))) {
+      const failure = yield* streamPages(transport, collection, revision, signal);
+      if (failure === undefined) return;
+      logger?.info("Streaming list failed; falling back to a paginated list", { reason: failure.reason });
+      if (failure.isUnsupported) this.#mayStream = false;
+      this.#lastFailure.set(path, "stream-failed");
+      if (failure.hasPages) throw new DatastoreError(failure.reason, { code: "DATASTORE_FAILED" });
     }
-    this.#missing.add(path);
-    if (source.isCalico) discovery.forgetGroup();
-    return this.#notThere(source.apiVersion, source.plural);
+    const pageSize = lastFailure === "expired" ? LARGE_PAGE_SIZE : undefined;
+    yield* listPages(transport, collection, { revision, signal, pageSize });
   }
+}
 
-  #notThere(apiVersion: string, plural: string): DatastoreError {
-    const op = `List ${plural}`;
-    return new DatastoreError(`The server has no ${plural} of ${apiVersion}`, { code: "DATASTORE_NOT_FOUND", op });
+/** A failure that a paginated list may avoid. */
+interface StreamFailure {
+  readonly reason: string;
+  readonly isUnsupported: boolean;
+  readonly hasPages: boolean;
+}
+
+async function* streamPages(
+  transport: KubeTransport,
+  collection: Collection,
+  revision: string,
+  signal: AbortSignal,
+): AsyncGenerator<ObjectPage, StreamFailure | undefined> {
+  const op = operationName("List", collection);
+  let objects: unknown[] = [];
+  let hasPages = false;
+  try {
+    for await (const events of await openWatch(transport, collection, { ...STREAM_OPTIONS, revision, signal })) {
+      for (const event of events) {
+        if (event.type === "error") {
+          // A server whose etcd is too old accepts the request and then reports an internal error.
+          if (event.error.code !== "KUBE_FAILED") throw event.error;
+          return { reason: event.error.message, isUnsupported: true, hasPages };
+        }
+        if (event.type === "deleted")
+          return { reason: `${op}: an object was deleted during the list`, isUnsupported: false, hasPages };
+        if (event.type !== "bookmark") objects.push(event.object);
+        else if (event.endsInitialEvents) {
+          yield { objects, revision: event.revision };
+          return undefined;
+        }
+      }
+      if (objects.length < MIN_STREAMED_PAGE_SIZE) continue;
+      yield { objects, revision: "" };
+      objects = [];
+      hasPages = true;
+    }
+  } catch (error) {
+    if (!(error instanceof KubeError && error.code === "KUBE_INVALID")) throw error;
+    return { reason: error.message, isUnsupported: true, hasPages };
   }
+  signal.throwIfAborted();
+  return { reason: `${op}: the stream ended before the end of the list`, isUnsupported: false, hasPages };
 }

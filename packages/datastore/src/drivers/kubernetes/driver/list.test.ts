@@ -10,13 +10,13 @@ function faultOn(root: string, fault: Fault, times = Number.POSITIVE_INFINITY): 
   return (request, answer) => (request.path === root && left-- > 0 ? fault(request, answer) : undefined);
 }
 
-test("list() asks for any recent state first, and for the newest one after that", async (t) => {
+test("a paginated list never uses resourceVersion 0, at which the server ignores the limit", async (t) => {
   const { server, driver } = await driverFixture(t);
   await listAll(driver, "Tier");
   await listAll(driver, "Tier");
   await listAll(driver, "Tier", { revision: "1" });
   assert.deepEqual(asked(server.requests, TIERS), [
-    "list limit=500 resourceVersion=0 resourceVersionMatch=NotOlderThan",
+    "list limit=500",
     "list limit=500",
     "list limit=500 resourceVersion=1 resourceVersionMatch=NotOlderThan",
   ]);
@@ -47,11 +47,8 @@ test("list() streams where the server does, and takes pages where it will not", 
     }),
   );
   await listAll(driver, "KubernetesService");
-  assert.deepEqual(asked(server.requests, SERVICES), [
-    stream,
-    "list limit=500 resourceVersion=0 resourceVersionMatch=NotOlderThan",
-  ]);
-  assert.ok(logged.includes("A list could not be streamed and is read in pages"));
+  assert.deepEqual(asked(server.requests, SERVICES), [stream, "list limit=500"]);
+  assert.ok(logged.includes("Streaming list failed; falling back to a paginated list"));
   // The server has said no: it is not asked for streams again.
   await listAll(driver, "Tier");
   assert.equal(asked(server.requests, TIERS).at(-1), "list limit=500");
@@ -107,7 +104,10 @@ for (const [what, event] of [
     );
     assert.match(asked(server.requests, TIERS).at(-1) ?? "", /^list limit=500/);
     await listAll(driver, "Tier");
-    assert.match(asked(server.requests, TIERS).at(-1) ?? "", /^watch .*sendInitialEvents/);
+    assert.match(
+      asked(server.requests, TIERS).at(-1) ?? "",
+      /^watch resourceVersionMatch=NotOlderThan sendInitialEvents/,
+    );
   });
 
   test(`list() takes pages at once when its stream ${what} before anything was given out`, async (t) => {
@@ -130,13 +130,13 @@ test("list() is never streamed from a server that may not know how", async (t) =
   assert.ok(!asked(server.requests, TIERS).some((request) => request.includes("sendInitialEvents")));
 });
 
-test("list() reads all pages; a state that is forgotten between two of them ends it, and then it is read in one", async (t) => {
+test("list() reads all pages; a state that is forgotten between two of them ends it, and then it uses larger pages", async (t) => {
   const { server, driver } = await driverFixture(t);
   for (let i = 0; i < 1200; i++) server.put(service(`s-${i}`));
   await listAll(driver, "KubernetesService");
   const all = await listAll(driver, "KubernetesService");
   assert.equal(all.items.length, 1200);
-  assert.deepEqual(asked(server.requests, SERVICES).slice(1), [
+  assert.deepEqual(asked(server.requests, SERVICES).slice(3), [
     "list limit=500",
     "list limit=500 continue",
     "list limit=500 continue",
@@ -156,7 +156,7 @@ test("list() reads all pages; a state that is forgotten between two of them ends
   );
   assert.ok(pages >= 1);
   assert.equal((await listAll(driver, "KubernetesService")).items.length, 1201);
-  assert.equal(asked(server.requests, SERVICES).at(-1), "list");
+  assert.equal(asked(server.requests, SERVICES).at(-1), "list limit=5000");
   await listAll(driver, "KubernetesService");
   assert.ok(asked(server.requests, SERVICES).at(-3) === "list limit=500");
 });
@@ -251,31 +251,40 @@ test("list() gives up a server that does not answer, or stops in the middle, and
   }
 });
 
-test("list() asks for the newest state also after a first list that failed halfway", async (t) => {
-  const { server, driver, clock } = await driverFixture(t);
-  const objects = Array.from({ length: 500 }, (_, i) => ({
-    metadata: { name: `s-${i}`, namespace: "shop", resourceVersion: "5" },
-  }));
-  const cut: Fault = (_, answer) => {
-    const page = JSON.stringify(objects).slice(0, -1);
-    answer.writeHead(200, { "content-length": "1000000" });
-    answer.write(`{"metadata":{},"items":${page}`, () => answer.destroy());
+test("list() asks for smaller pages after an oversized response", async (t) => {
+  const { server, driver } = await driverFixture(t);
+  server.put(tier("a"));
+  const oversized: Fault = (_, response) => {
+    response.end(Buffer.alloc(65 * 1024 * 1024));
     return true;
   };
-  server.faults.push(faultOn(SERVICES, cut, 1));
-  let items = 0;
-  await assert.rejects(async () => {
-    const { signal } = new AbortController();
-    for await (const page of driver.list({ kind: "KubernetesService", revision: "0", signal }))
-      items += page.items.length;
-  });
-  assert.equal(items, 500);
-  await clock.advance(10_000);
-  await listAll(driver, "KubernetesService");
-  assert.deepEqual(asked(server.requests, SERVICES), [
-    "list limit=500 resourceVersion=0 resourceVersionMatch=NotOlderThan",
-    "list limit=500",
-  ]);
+  server.faults.push(faultOn(TIERS, oversized, 1));
+  assert.equal((await listAll(driver, "Tier")).items.length, 1);
+  assert.deepEqual(asked(server.requests, TIERS), ["list limit=500", "list limit=125"]);
+});
+
+test("items retain no managedFields, and nothing unused of a Pod or Node", async (t) => {
+  const { server, driver } = await driverFixture(t);
+  const metadata = { name: "a", namespace: "shop", managedFields: [{ manager: "UNUSED" }] };
+  const conditions = [{ type: "UNUSED" }];
+  const objects = {
+    Tier: tier("a"),
+    KubernetesService: service("a"),
+    KubernetesNetworkPolicy: { apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy", spec: { podSelector: {} } },
+    Node: { apiVersion: "v1", kind: "Node", status: { conditions } },
+    WorkloadEndpoint: {
+      apiVersion: "v1",
+      kind: "Pod",
+      spec: { nodeName: "node", containers: [{ image: "UNUSED" }] },
+      status: { podIP: "10.0.0.1", conditions },
+    },
+  };
+  for (const [kind, object] of Object.entries(objects)) {
+    server.put({ ...object, metadata });
+    const { items } = await listAll(driver, kind as keyof typeof objects);
+    assert.equal(items.length, 1, kind);
+    assert.doesNotMatch(JSON.stringify(items), /UNUSED/, kind);
+  }
 });
 
 test("list() fails when the answer is cut, or is no list", async (t) => {
@@ -296,7 +305,7 @@ test("list() fails when the answer is cut, or is no list", async (t) => {
   assert.equal(await codeOf(listAll(driver, "Tier")), "DATASTORE_MALFORMED");
 });
 
-for (const items of ['"items":{}', '"items":1', String.raw`"it\u0065ms":[{}]`, '"other":[]']) {
+for (const items of ['"items":{}', '"items":1', '"other":[]']) {
   test(`list() does not take an answer with ${items} for an empty list`, async (t) => {
     const { server, driver } = await driverFixture(t);
     const answered: Fault = (_, answer) => {

@@ -7,10 +7,9 @@ import {
   parseWorkloadName,
   toItem,
 } from "@bulrush/convert";
+import type { Collection } from "@bulrush/kube";
 import { CALICO_V3, KINDS, type Resource } from "@bulrush/model";
-import type { Shape } from "../../../json/shape.ts";
 import type { CalicoGroupVersion } from "../kubernetes-config.ts";
-import { neededFields } from "./needed-fields.ts";
 
 /** One list of the API server that a kind is made from. */
 export interface Source {
@@ -22,24 +21,17 @@ export interface Source {
   readonly namespaced: boolean;
   /** One of Calico's CRDs: it may be installed later. */
   readonly isCalico: boolean;
-  /** What `convert` reads of an object; it is not shown the rest. */
-  readonly needs: Shape;
   /** Undefined for an object that has no place in the list. Never throws. */
   readonly convert: (resource: Resource, options: ConversionOptions) => ConvertedItem | undefined;
 }
 
-/** A list, or one object of it. */
-export interface ListPlace {
-  readonly source: Pick<Source, "apiVersion" | "plural">;
+/** A source, or a subset of its objects. */
+export interface Selection {
+  readonly source: Source;
   /** Only this namespace. */
   readonly namespace?: string;
   /** Only the object of this name. */
   readonly name?: string;
-}
-
-/** A source, or one object of it. */
-export interface Selection extends ListPlace {
-  readonly source: Source;
 }
 
 type Native = readonly [apiVersion: string, kind: string];
@@ -63,7 +55,6 @@ const LIVE_MIGRATION: Source = {
   plural: "virtualmachineinstancemigrations",
   namespaced: true,
   isCalico: false,
-  needs: neededFields({ apiVersion: "kubevirt.io/v1", kind: "VirtualMachineInstanceMigration" }),
   convert: (resource) => ({
     kind: "LiveMigration",
     namespace: resource.metadata.namespace ?? "",
@@ -81,8 +72,7 @@ const LIVE_MIGRATION: Source = {
 function nativeSource([apiVersion, kind]: Native): Source {
   const facts = KINDS.find((entry) => entry.apiVersion === apiVersion && entry.kind === kind);
   const { plural = "", namespaced = false } = facts ?? {};
-  const needs = neededFields({ apiVersion, kind });
-  return { apiVersion, kind, plural, namespaced, isCalico: false, needs, convert: toItem };
+  return { apiVersion, kind, plural, namespaced, isCalico: false, convert: toItem };
 }
 
 /** The one kind that the two groups name differently. */
@@ -94,8 +84,7 @@ function calicoSource(kind: DatastoreKind, group: CalicoGroupVersion): Source {
   const stored = calicoKind(kind, group);
   const facts = KINDS.find((entry) => entry.apiVersion === CALICO_V3 && entry.kind === stored);
   const { plural = "", namespaced = false } = facts ?? {};
-  const needs = neededFields({ apiVersion: group, kind: stored });
-  return { apiVersion: group, kind: stored, plural, namespaced, isCalico: true, needs, convert: toItem };
+  return { apiVersion: group, kind: stored, plural, namespaced, isCalico: true, convert: toItem };
 }
 
 /** True for a kind that is kept in Calico's CRDs, so that its group must be known. */
@@ -137,13 +126,21 @@ function profile(sources: readonly Source[], name: string): readonly Selection[]
     );
 }
 
-/** `/apis/<group>/<version>/namespaces/<ns>/<plural>/<name>`, as far as it is given. */
-export function pathOf(
-  { apiVersion, plural }: Pick<Source, "apiVersion" | "plural">,
-  namespace = "",
-  name = "",
-): string {
-  const root = apiVersion === "v1" ? "/api/v1" : `/apis/${apiVersion}`;
-  const inNamespace = namespace === "" ? "" : `/namespaces/${encodeURIComponent(namespace)}`;
-  return `${root}${inNamespace}/${plural}${name === "" ? "" : `/${encodeURIComponent(name)}`}`;
+export function collectionOf({ source: { apiVersion, plural }, ...subset }: Selection): Collection {
+  return { apiVersion, plural, ...subset, allowPartial: true };
+}
+
+/**
+ * The revision of a kind that is made from several lists: theirs, with a slash between them (`12/345`). Each list goes
+ * on from its own part, so that no change of one is missed because of an event of another.
+ */
+export function joinRevisions(parts: readonly string[]): string {
+  return parts.every((part) => part === "") ? "" : parts.join("/");
+}
+
+/** The parts of a revision for `count` lists; "" and "0", from the beginning, stand for all of them. */
+export function splitRevision(revision: string, count: number): readonly string[] {
+  const parts = revision.split("/");
+  if (parts.length === count) return parts;
+  return Array.from({ length: count }, () => (revision === "0" ? "0" : ""));
 }

@@ -1,3 +1,4 @@
+import { type Clock, hasCode } from "@bulrush/base";
 import {
   convertKubernetesNode,
   nodeAnnotations,
@@ -5,6 +6,8 @@ import {
   resourceIdOf,
   type ResourceType,
 } from "@bulrush/convert";
+import { type Collection, listPages, openTransport } from "@bulrush/kube";
+import { KubeClient, type ObjectReference } from "@bulrush/kube/client";
 import {
   CALICO_V3,
   isObject,
@@ -18,16 +21,12 @@ import { hasNameOfUser } from "../../../api/name-of-user.ts";
 import { withWriteDefaults } from "../../../api/write-defaults.ts";
 import type { DatastoreWriter, StoredListRequest, StoredResource } from "../../../api/writer.ts";
 import { datastoreCodeOf, DatastoreError } from "../../../api/errors.ts";
-import { Discovery } from "../client/discovery.ts";
-import type { KubeClient } from "../client/kube-client.ts";
-import { openKubeClient } from "../client/open-client.ts";
+import { Discovery } from "../discovery.ts";
+import { notServed, throwAsDatastoreError, toDatastoreError } from "../errors.ts";
 import { readCrd, writeCrd } from "../../../manifest/crd-codec.ts";
-import { pathOf } from "../driver/source.ts";
-import { listSource } from "../driver/list-source.ts";
 import type { KubernetesDatastoreConfig } from "../kubernetes-config.ts";
 import { isCalicoNode, notSupported, type WriteTarget, writeTargetOf } from "./write-target.ts";
 
-const MERGE_PATCH = "application/merge-patch+json";
 const GLOBAL_CONFIGS = { apiVersion: "crd.projectcalico.org/v1", plural: "globalconfigs" } as const;
 
 /** A stored object and the name under which it is stored. */
@@ -46,17 +45,17 @@ export class KubernetesWriter implements DatastoreWriter {
   readonly #client: KubeClient;
   readonly #discovery: Discovery;
   readonly #usePodCIDR: boolean;
-  readonly #closed = new AbortController();
 
-  constructor(client: KubeClient, config: KubernetesDatastoreConfig) {
+  private constructor(client: KubeClient, config: KubernetesDatastoreConfig, clock: Clock) {
     this.#client = client;
-    this.#discovery = new Discovery(client, this.#closed.signal, config.apiGroup);
+    this.#discovery = new Discovery(client, clock, config.apiGroup);
     this.#usePodCIDR = config.usePodCIDR ?? false;
   }
 
   /** @throws DatastoreError DATASTORE_BAD_CONFIG. The server is asked for nothing yet. */
   static async open(config: KubernetesDatastoreConfig, { clock }: DatastoreContext): Promise<KubernetesWriter> {
-    return new KubernetesWriter(await openKubeClient(config, clock), config);
+    const transport = await openTransport(config, clock).catch(throwAsDatastoreError);
+    return new KubernetesWriter(new KubeClient(transport), config, clock);
   }
 
   async get(id: ResourceId, signal: AbortSignal): Promise<StoredResource | undefined> {
@@ -68,8 +67,7 @@ export class KubernetesWriter implements DatastoreWriter {
   async *list(request: StoredListRequest, signal: AbortSignal): AsyncGenerator<readonly StoredResource[], void, void> {
     const target = await this.#targetOf(request, signal);
     const { namespace = "" } = request;
-    const selection = { source: target, ...(namespace !== "" && target.namespaced && { namespace }) };
-    for await (const { objects } of listSource(this.#client, { selection, revision: "", signal, isPaged: true })) {
+    for await (const objects of this.#pages({ ...target, ...(target.namespaced && { namespace }) }, signal)) {
       const page: StoredResource[] = [];
       for (const object of objects) {
         const stored = this.#stored(request, object);
@@ -89,8 +87,7 @@ export class KubernetesWriter implements DatastoreWriter {
       throw alreadyThere(id);
     const { resourceVersion: _, uid: __, ...metadata } = resource.metadata;
     const body = bodyOf(target, { ...resource, metadata });
-    const path = pathOf(target, namespaceOf(target, id));
-    const made = await this.#client.json({ op: opOf("Create", id), method: "POST", path, body, signal });
+    const made = await this.#client.create(referenceTo(target, id, id.name), body, signal).catch(throwAsDatastoreError);
     return this.#withStatus(id, target, id.name, resource, made, signal);
   }
 
@@ -99,8 +96,7 @@ export class KubernetesWriter implements DatastoreWriter {
     const target = await this.#targetOf(id, signal);
     const found = await this.#find(target, id, signal);
     if (found === undefined) throw notThere(id);
-    const path = pathOf(target, namespaceOf(target, id), found.name);
-    const op = opOf("Update", id);
+    const reference = referenceTo(target, id, found.name);
     if (isCalicoNode(id)) {
       const labels = metadataOf(found.object)["labels"];
       const annotations = nodeAnnotations(
@@ -109,14 +105,7 @@ export class KubernetesWriter implements DatastoreWriter {
       );
       const body = { metadata: { resourceVersion: revision, annotations } };
       // With the rights of whoever reports the state of a node.
-      const written = await this.#client.json({
-        op,
-        method: "PATCH",
-        path: `${path}/status`,
-        body,
-        contentType: MERGE_PATCH,
-        signal,
-      });
+      const written = await this.#client.patchStatus(reference, body, signal).catch(throwAsDatastoreError);
       return this.#mustStored(id, written);
     }
     const known = this.#stored(id, found.object)?.resource.metadata ?? { name: id.name };
@@ -130,7 +119,7 @@ export class KubernetesWriter implements DatastoreWriter {
       ...(known.creationTimestamp !== undefined && { creationTimestamp: known.creationTimestamp }),
     };
     const body = bodyOf(target, { ...resource, metadata }, found.name);
-    const written = await this.#client.json({ op, method: "PUT", path, body, signal });
+    const written = await this.#client.replace(reference, body, signal).catch(throwAsDatastoreError);
     return this.#withStatus(id, target, found.name, resource, written, signal);
   }
 
@@ -139,27 +128,26 @@ export class KubernetesWriter implements DatastoreWriter {
     const target = await this.#targetOf(id, signal);
     const found = await this.#find(target, id, signal);
     if (found === undefined) throw notThere(id);
-    const path = pathOf(target, namespaceOf(target, id), found.name);
     const { uid } = metadataOf(found.object);
-    const body = {
-      kind: "DeleteOptions",
-      apiVersion: "v1",
-      preconditions: { uid, ...(revision !== undefined && { resourceVersion: revision }) },
+    const preconditions = {
+      ...(typeof uid === "string" && { uid }),
+      ...(revision !== undefined && { resourceVersion: revision }),
     };
-    await this.#client.json({ op: opOf("Delete", id), method: "DELETE", path, body, signal });
+    await this.#client
+      .delete(referenceTo(target, id, found.name), { preconditions }, signal)
+      .catch(throwAsDatastoreError);
   }
 
   /** Calico before version 3 kept its settings in CRDs named GlobalConfig. */
   async legacyVersion(signal: AbortSignal): Promise<string | undefined> {
-    let list: unknown;
+    let items: unknown[];
     try {
-      list = await this.#client.json({ op: "List globalconfigs", path: pathOf(GLOBAL_CONFIGS), signal });
+      items = (await Array.fromAsync(this.#pages(GLOBAL_CONFIGS, signal))).flat();
     } catch (error) {
       if (datastoreCodeOf(error) === "DATASTORE_NOT_FOUND") return undefined;
       throw error;
     }
-    const items: unknown = isObject(list) ? list["items"] : undefined;
-    for (const item of Array.isArray(items) ? (items as unknown[]) : []) {
+    for (const item of items) {
       const spec = isObject(item) && isObject(item["spec"]) ? item["spec"] : {};
       if (spec["name"] === "CalicoVersion" && typeof spec["value"] === "string") return spec["value"];
     }
@@ -167,9 +155,17 @@ export class KubernetesWriter implements DatastoreWriter {
   }
 
   close(): Promise<void> {
-    this.#closed.abort(new Error("Closed"));
-    this.#client.close();
+    this.#discovery.close();
+    this.#client.transport.close();
     return Promise.resolve();
+  }
+
+  async *#pages(collection: Collection, signal: AbortSignal): AsyncGenerator<readonly unknown[]> {
+    try {
+      for await (const { objects } of listPages(this.#client.transport, collection, { signal })) yield objects;
+    } catch (error) {
+      throw toDatastoreError(error);
+    }
   }
 
   async #targetOf(type: ResourceType, signal: AbortSignal): Promise<WriteTarget> {
@@ -190,17 +186,15 @@ export class KubernetesWriter implements DatastoreWriter {
   }
 
   async #read(target: WriteTarget, id: ResourceId, name: string, signal: AbortSignal): Promise<JsonObject | undefined> {
-    const path = pathOf(target, namespaceOf(target, id), name);
     try {
-      const object = await this.#client.json({ op: opOf("Get", id), path, signal });
+      const object = await this.#client.get(referenceTo(target, id, name), signal);
       return isObject(object) ? object : undefined;
     } catch (error) {
-      if (datastoreCodeOf(error) !== "DATASTORE_NOT_FOUND") throw error;
-      const isServed = await this.#discovery.serves(target.apiVersion, target.plural, signal);
+      if (!hasCode(error, "KUBE_NOT_FOUND")) throw toDatastoreError(error);
+      const isServed = await this.#discovery.serves(target, signal);
       if (isServed !== false) return undefined;
       this.#discovery.forgetGroup();
-      const message = `The server has no ${target.plural} of ${target.apiVersion}`;
-      throw new DatastoreError(message, { code: "DATASTORE_NOT_FOUND", cause: error });
+      throw notServed(target);
     }
   }
 
@@ -214,10 +208,9 @@ export class KubernetesWriter implements DatastoreWriter {
     signal: AbortSignal,
   ): Promise<StoredResource> {
     if (!target.hasStatus || resource.status === undefined) return this.#mustStored(id, written);
-    const path = `${pathOf(target, namespaceOf(target, id), name)}/status`;
     const body = { ...(isObject(written) ? written : {}), status: resource.status };
-    const op = opOf("Update the status of", id);
-    return this.#mustStored(id, await this.#client.json({ op, method: "PUT", path, body, signal }));
+    const reference = referenceTo(target, id, name);
+    return this.#mustStored(id, await this.#client.replaceStatus(reference, body, signal).catch(throwAsDatastoreError));
   }
 
   #mustStored(id: ResourceId, object: unknown): StoredResource {
@@ -255,16 +248,12 @@ function metadataOf(object: JsonObject): JsonObject {
   return isObject(object["metadata"]) ? object["metadata"] : {};
 }
 
-function namespaceOf({ namespaced }: WriteTarget, { namespace }: ResourceId): string {
-  return namespaced ? namespace : "";
+function referenceTo({ apiVersion, plural, namespaced }: WriteTarget, id: ResourceId, name: string): ObjectReference {
+  return { apiVersion, plural, namespace: namespaced ? id.namespace : "", name };
 }
 
 function nameOf({ kind, namespace, name }: ResourceId): string {
   return `${kind} ${namespace === "" ? "" : `${namespace}/`}${name}`;
-}
-
-function opOf(verb: string, id: ResourceId): string {
-  return `${verb} ${nameOf(id)}`;
 }
 
 function notThere(id: ResourceId): DatastoreError {

@@ -1,0 +1,79 @@
+import { abortable, type Clock, hasCode } from "@bulrush/base";
+import type { Collection } from "@bulrush/kube";
+import type { KubeClient } from "@bulrush/kube/client";
+import { CALICO_CRD_V1, CALICO_V3 } from "@bulrush/model";
+import { toDatastoreError } from "./errors.ts";
+import type { CalicoGroupVersion } from "./kubernetes-config.ts";
+
+const CACHE_TTL_MS = 5000;
+
+/** Caches API discovery, so that all kinds share one request. Methods throw a DatastoreError if the server fails. */
+export class Discovery {
+  readonly #client: KubeClient;
+  readonly #clock: Clock;
+  readonly #configuredGroup: CalicoGroupVersion | undefined;
+  readonly #closed = new AbortController();
+  readonly #cache = new Map<string, { readonly value: Promise<unknown>; readonly expiresAtMs: number }>();
+  #detectedGroup: CalicoGroupVersion | undefined;
+
+  constructor(client: KubeClient, clock: Clock, configuredGroup: CalicoGroupVersion | undefined) {
+    this.#client = client;
+    this.#clock = clock;
+    this.#configuredGroup = configuredGroup;
+  }
+
+  /** Returns `projectcalico.org/v3` if that is the only Calico group served, and `crd.projectcalico.org/v1` otherwise. */
+  async calicoGroup(signal: AbortSignal): Promise<CalicoGroupVersion> {
+    const known = this.#configuredGroup ?? this.#detectedGroup;
+    if (known !== undefined) return known;
+    const groups = await this.#cached("groups", [], signal, (closed) => this.#client.apiGroups(closed));
+    if (groups?.includes("crd.projectcalico.org")) this.#detectedGroup = CALICO_CRD_V1;
+    else if (groups?.includes("projectcalico.org")) this.#detectedGroup = CALICO_V3;
+    return this.#detectedGroup ?? CALICO_CRD_V1;
+  }
+
+  /** Makes the next {@link calicoGroup} call detect the group again. */
+  forgetGroup(): void {
+    this.#detectedGroup = undefined;
+  }
+
+  /** Whether the resource type exists, or undefined if discovery is forbidden. */
+  async serves({ apiVersion, plural }: Collection, signal: AbortSignal): Promise<boolean | undefined> {
+    const plurals = await this.#cached(apiVersion, [], signal, (closed) =>
+      this.#client.apiResources(apiVersion, closed),
+    );
+    return plurals?.includes(plural);
+  }
+
+  /** Streaming lists are enabled by default since Kubernetes 1.32. */
+  async supportsStreamingLists(signal: AbortSignal): Promise<boolean> {
+    const minor = await this.#cached("version", 0, signal, (closed) => this.#client.minorVersion(closed));
+    return minor !== undefined && minor >= 32;
+  }
+
+  /** Cancels the requests in flight. */
+  close(): void {
+    this.#closed.abort(new Error("Closed"));
+  }
+
+  #cached<T>(
+    key: string,
+    ifNotFound: NoInfer<T>,
+    signal: AbortSignal,
+    load: (closed: AbortSignal) => Promise<T>,
+  ): Promise<T | undefined> {
+    const nowMs = this.#clock.monotonicMs();
+    let entry = this.#cache.get(key);
+    if (entry === undefined || nowMs >= entry.expiresAtMs) {
+      const value = load(this.#closed.signal).catch((error: unknown) => {
+        if (hasCode(error, "KUBE_NOT_FOUND")) return ifNotFound;
+        if (hasCode(error, "KUBE_UNAUTHORIZED")) return undefined;
+        this.#cache.delete(key);
+        throw toDatastoreError(error);
+      });
+      entry = { value, expiresAtMs: nowMs + CACHE_TTL_MS };
+      this.#cache.set(key, entry);
+    }
+    return abortable(entry.value as Promise<T | undefined>, signal);
+  }
+}

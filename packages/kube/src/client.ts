@@ -1,0 +1,151 @@
+import { messageOf } from "@bulrush/base";
+import {
+  ApisApi,
+  type Configuration,
+  createConfiguration,
+  CustomObjectsApi,
+  PatchStrategy,
+  type RequestContext,
+  ResponseContext,
+  SelfDecodingBody,
+  ServerConfiguration,
+  setHeaderOptions,
+  type V1DeleteOptions,
+  VersionApi,
+  wrapHttpLibrary,
+} from "@kubernetes/client-node";
+import { KubeError } from "./errors.ts";
+import { type Collection, operationName } from "./list-watch.ts";
+import { type KubeTransport, readBody } from "./transport.ts";
+
+type ApiClass<Api> = new (configuration: Configuration) => Api;
+
+/** Names one object. `namespace` is empty for a cluster-scoped type. */
+export type ObjectReference = Required<Pick<Collection, "apiVersion" | "plural" | "namespace" | "name">>;
+
+/** Stands for the core group, which `CustomObjectsApi` cannot otherwise address. */
+const CORE_GROUP = "core";
+
+/**
+ * Discovery, reads and writes through client-node's API clients. They send their requests over a KubeTransport, because
+ * the library's default opens a TLS connection per request and has no rate limit. Requests fail as the transport's do.
+ *
+ * Objects of every kind go through `CustomObjectsApi`, which leaves JSON unchanged. The typed clients expect their own
+ * field names, and would silently drop `from` from a NetworkPolicy manifest.
+ */
+export class KubeClient {
+  readonly transport: KubeTransport;
+
+  constructor(transport: KubeTransport) {
+    this.transport = transport;
+  }
+
+  /** Creates one of the library's API clients. `op` names its requests in errors. */
+  makeApiClient<Api>(Class: ApiClass<Api>, op = "API request", signal?: AbortSignal): Api {
+    const send = async (context: RequestContext): Promise<ResponseContext> => {
+      const { pathname, search } = new URL(context.getUrl());
+      const response = await this.transport.open({
+        op,
+        signal,
+        method: context.getHttpMethod(),
+        path: pathname.replace(`/apis/${CORE_GROUP}/v1`, "/api/v1").replace(/\/$/, "") + search,
+        headers: context.getHeaders(),
+        body: context.getBody() as string | undefined,
+      });
+      const body = new SelfDecodingBody(Promise.resolve(await readBody(op, response)));
+      return new ResponseContext(response.status, { "content-type": "application/json" }, body);
+    };
+    // The transport supplies the real address.
+    const baseServer = new ServerConfiguration("https://kubernetes.invalid", {});
+    return new Class(createConfiguration({ baseServer, httpApi: wrapHttpLibrary({ send }) }));
+  }
+
+  /** Returns the names of the API groups. */
+  apiGroups(signal: AbortSignal): Promise<string[]> {
+    return this.#call(ApisApi, "Discover API groups", signal, async (api) => {
+      const { groups } = await api.getAPIVersions();
+      return groups.map(({ name }) => name);
+    });
+  }
+
+  /** Returns the plural names of the resource types in a group version. */
+  apiResources(apiVersion: string, signal: AbortSignal): Promise<string[]> {
+    return this.#call(CustomObjectsApi, `Discover ${apiVersion}`, signal, async (api) => {
+      const { resources } = await api.getAPIResources(groupVersion(apiVersion));
+      return resources.map(({ name }) => name);
+    });
+  }
+
+  /** Returns 32 for Kubernetes 1.32. */
+  minorVersion(signal: AbortSignal): Promise<number> {
+    return this.#call(VersionApi, "Get the server version", signal, async (api) => {
+      const { minor } = await api.getCode();
+      return Number.parseInt(minor, 10);
+    });
+  }
+
+  get(object: ObjectReference, signal: AbortSignal): Promise<unknown> {
+    const method = object.namespace ? "getNamespacedCustomObject" : "getClusterCustomObject";
+    return this.#callObject("Get", object, signal, (api, target) => api[method](target));
+  }
+
+  create(object: ObjectReference, body: object, signal: AbortSignal): Promise<unknown> {
+    const method = object.namespace ? "createNamespacedCustomObject" : "createClusterCustomObject";
+    return this.#callObject("Create", object, signal, (api, target) => api[method]({ ...target, body }));
+  }
+
+  replace(object: ObjectReference, body: object, signal: AbortSignal): Promise<unknown> {
+    const method = object.namespace ? "replaceNamespacedCustomObject" : "replaceClusterCustomObject";
+    return this.#callObject("Update", object, signal, (api, target) => api[method]({ ...target, body }));
+  }
+
+  replaceStatus(object: ObjectReference, body: object, signal: AbortSignal): Promise<unknown> {
+    const method = object.namespace ? "replaceNamespacedCustomObjectStatus" : "replaceClusterCustomObjectStatus";
+    return this.#callObject("Update status of", object, signal, (api, target) => api[method]({ ...target, body }));
+  }
+
+  /** Applies a JSON merge patch (RFC 7396) through the status subresource. */
+  patchStatus(object: ObjectReference, body: object, signal: AbortSignal): Promise<unknown> {
+    const method = object.namespace ? "patchNamespacedCustomObjectStatus" : "patchClusterCustomObjectStatus";
+    const options = setHeaderOptions("Content-Type", PatchStrategy.MergePatch);
+    return this.#callObject("Patch", object, signal, (api, target) => api[method]({ ...target, body }, options));
+  }
+
+  delete(object: ObjectReference, body: V1DeleteOptions, signal: AbortSignal): Promise<unknown> {
+    const method = object.namespace ? "deleteNamespacedCustomObject" : "deleteClusterCustomObject";
+    return this.#callObject("Delete", object, signal, (api, target) => api[method]({ ...target, body }));
+  }
+
+  #callObject(
+    verb: string,
+    object: ObjectReference,
+    signal: AbortSignal,
+    call: (api: CustomObjectsApi, target: ObjectReference & ReturnType<typeof groupVersion>) => Promise<unknown>,
+  ): Promise<unknown> {
+    const op = operationName(verb, object);
+    // Such a name would address the whole collection or its namespace.
+    if (/^\.{0,2}$/.test(object.name)) return Promise.reject(new KubeError("KUBE_INVALID", op, "invalid name"));
+    return this.#call(CustomObjectsApi, op, signal, (api) =>
+      call(api, { ...object, ...groupVersion(object.apiVersion) }),
+    );
+  }
+
+  async #call<Api, T>(
+    Class: ApiClass<Api>,
+    op: string,
+    signal: AbortSignal,
+    call: (api: Api) => Promise<T>,
+  ): Promise<T> {
+    try {
+      return await call(this.makeApiClient(Class, op, signal));
+    } catch (cause) {
+      if (cause instanceof KubeError || signal.aborted) throw cause;
+      throw new KubeError("KUBE_MALFORMED", op, `invalid response: ${messageOf(cause)}`, { cause });
+    }
+  }
+}
+
+function groupVersion(apiVersion: string): { readonly group: string; readonly version: string } {
+  const [version = "", group = CORE_GROUP] = apiVersion.split("/").reverse();
+  return { group, version };
+}

@@ -1,0 +1,51 @@
+import { existsSync } from "node:fs";
+import { readFile } from "node:fs/promises";
+import { isIPv6 } from "node:net";
+import { join } from "node:path";
+import type { Clock } from "@bulrush/base";
+import { type CredentialSource, tokenFileReader } from "./credentials.ts";
+import { KubeError } from "./errors.ts";
+import { RateLimiter } from "./rate-limiter.ts";
+import type { KubeSettings } from "./settings.ts";
+import { KubeTransport } from "./transport.ts";
+
+/**
+ * Creates a transport, which the caller closes. Sends no request.
+ *
+ * @throws KubeError KUBE_BAD_CONFIG, naming the file or setting.
+ */
+export async function openTransport(settings: KubeSettings, clock: Clock): Promise<KubeTransport> {
+  const { qps = 5, burst = 100 } = settings;
+  return new KubeTransport(await findCredentials(settings, clock), clock, new RateLimiter({ qps, burst, clock }));
+}
+
+async function findCredentials(settings: KubeSettings, clock: Clock): Promise<CredentialSource> {
+  const { kubeconfigInline, kubeconfig, server, home } = settings;
+  const isExplicit = (kubeconfigInline ?? kubeconfig ?? server) !== undefined;
+  const homeFiles = home === undefined ? [] : [join(home, ".kube", "config")].filter((file) => existsSync(file));
+  if (!isExplicit && homeFiles.length === 0) return serviceAccountCredentials(settings);
+  // client-node adds about 75 MB of resident memory, which a pod that uses its ServiceAccount can avoid.
+  const { kubeconfigCredentials } = await import("./kubeconfig/authenticate.ts");
+  return kubeconfigCredentials(isExplicit ? settings : { ...settings, kubeconfig: homeFiles }, clock);
+}
+
+function serviceAccountCredentials(settings: KubeSettings): CredentialSource {
+  const { serviceAccountDirectory: directory = "/var/run/secrets/kubernetes.io/serviceaccount" } = settings;
+  const { inCluster, token, certFile, keyFile, caFile = join(directory, "ca.crt") } = settings;
+  if (inCluster === undefined) {
+    const detail = "no kubeconfig, no K8S_API_ENDPOINT, and not in a pod (KUBERNETES_SERVICE_HOST is not set)";
+    throw new KubeError("KUBE_BAD_CONFIG", "Find the API server", detail);
+  }
+  const { host, port } = inCluster;
+  const readToken = tokenFileReader(join(directory, "token"));
+  return {
+    current: async () => ({
+      server: `https://${isIPv6(host) ? `[${host}]` : host}:${port}`,
+      headers: { authorization: `Bearer ${token ?? (await readToken())}` },
+      ca: await readFile(caFile),
+      cert: certFile && (await readFile(certFile)),
+      key: keyFile && (await readFile(keyFile)),
+      rejectUnauthorized: settings.insecureSkipTlsVerify !== true,
+    }),
+  };
+}

@@ -1,0 +1,19 @@
+/** Decodes one of the API server's media types into the objects of its JSON form. Throws on invalid input. */
+export interface Codec {
+  /** Decodes a whole response. */
+  decode(bytes: Buffer): unknown;
+  /** Returns the length of the first frame of a watch stream, or 0 if that frame is incomplete. */
+  frameLength(bytes: Buffer): number;
+  /** Decodes a frame into a meta/v1 `WatchEvent`. */
+  decodeFrame(frame: Buffer): unknown;
+}
+
+const parseJson = (bytes: Buffer): unknown => JSON.parse(bytes.toString());
+
+export const jsonCodec: Codec = {
+  decode: parseJson,
+  frameLength: (bytes) => bytes.indexOf("\n") + 1,
+  decodeFrame: parseJson,
+};
+
+export const PROTOBUF_MEDIA_TYPE = "application/vnd.kubernetes.protobuf";

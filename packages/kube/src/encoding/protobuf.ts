@@ -1,0 +1,89 @@
+import protobuf from "protobufjs";
+import type { Codec } from "./codec.ts";
+
+/**
+ * The fields of a Pod that network policy needs; the decoder skips the others. Numbers are from `generated.proto` in
+ * k8s.io/api/core/v1 and k8s.io/apimachinery. Implicit presence omits zero values, as the JSON form does.
+ */
+const { root } = protobuf.parse(
+  `edition = "2023";
+  option features.field_presence = IMPLICIT;
+  // The API server stores invalid UTF-8 in annotations. One such Pod must not fail the whole list.
+  option features.utf8_validation = NONE;
+
+  message Unknown { TypeMeta typeMeta = 1; bytes raw = 2; }
+  message TypeMeta { string kind = 2; }
+  message WatchEvent { string type = 1; RawExtension object = 2; }
+  message RawExtension { bytes raw = 1; }
+  message Status { string message = 3; string reason = 4; StatusDetails details = 5; int32 code = 6; }
+  message StatusDetails { repeated StatusCause causes = 4; int32 retryAfterSeconds = 5; }
+  message StatusCause { string reason = 1; }
+  message ListMeta { string resourceVersion = 2; string continue = 3; }
+  message Time { int64 seconds = 1; }
+  message ObjectMeta {
+    string name = 1;
+    string generateName = 2;
+    string namespace = 3;
+    string uid = 5;
+    string resourceVersion = 6;
+    Time creationTimestamp = 8;
+    Time deletionTimestamp = 9;
+    map<string, string> labels = 11;
+    map<string, string> annotations = 12;
+  }
+
+  message PodList { ListMeta metadata = 1; repeated Pod items = 2; }
+  message Pod { ObjectMeta metadata = 1; PodSpec spec = 2; PodStatus status = 3; }
+  message PodSpec {
+    repeated Container containers = 2;
+    string serviceAccountName = 8;
+    string nodeName = 10;
+    bool hostNetwork = 11;
+    repeated Container initContainers = 20;
+  }
+  message Container { string name = 1; repeated ContainerPort ports = 6; }
+  message ContainerPort { string name = 1; int32 hostPort = 2; int32 containerPort = 3; string protocol = 4; }
+  message PodStatus { string phase = 1; string podIP = 6; repeated PodIP podIPs = 12; }
+  message PodIP { string ip = 1; }`,
+  { keepCase: true },
+);
+
+// JSON has an RFC 3339 string in place of a Time message, and null for the zero time.
+Object.assign(root.resolveAll().lookupType("Time").setup(), {
+  toObject({ seconds }: { readonly seconds: unknown }): string | null {
+    const ms = 1000 * Number(seconds);
+    // `toJSON` returns null for a date out of range, which a huge grace period can cause.
+    return ms === 0 ? null : (new Date(ms).toJSON() ?? "9999-12-31T23:59:59Z").replace(".000", "");
+  },
+});
+
+const MAGIC = "k8s\0";
+const LENGTH_PREFIX_BYTES = 4;
+
+function decodeMessage(name: string, bytes: Buffer): object {
+  const type = root.lookupType(name);
+  return type.toObject(type.decode(bytes));
+}
+
+function decode(bytes: Buffer): unknown {
+  if (bytes.toString("latin1", 0, MAGIC.length) !== MAGIC) throw new Error("missing protobuf envelope");
+  const envelope = decodeMessage("Unknown", bytes.subarray(MAGIC.length));
+  const { typeMeta, raw } = envelope as { typeMeta: { kind: string }; raw: Buffer };
+  const object = decodeMessage(typeMeta.kind, raw);
+  return typeMeta.kind === "PodList" ? { items: [], ...object } : object;
+}
+
+/** Decodes Pods, PodLists and Statuses (https://kubernetes.io/docs/reference/using-api/api-concepts/#protobuf-encoding). */
+export const protobufCodec: Codec = {
+  decode,
+  frameLength(bytes) {
+    if (bytes.length < LENGTH_PREFIX_BYTES) return 0;
+    const length = LENGTH_PREFIX_BYTES + bytes.readUInt32BE();
+    return length <= bytes.length ? length : 0;
+  },
+  decodeFrame(frame) {
+    const event = decodeMessage("WatchEvent", frame.subarray(LENGTH_PREFIX_BYTES));
+    const { type, object } = event as { type: string; object: { raw: Buffer } };
+    return { type, object: decode(object.raw) };
+  },
+};

@@ -1,0 +1,92 @@
+import { CodedError, type CodedErrorOptions, messageOf } from "@bulrush/base";
+import { isObject, type JsonObject } from "@bulrush/model";
+
+/** Callers match on these codes, never on messages. */
+export type KubeErrorCode =
+  | "KUBE_ALREADY_EXISTS"
+  | "KUBE_BAD_CONFIG"
+  | "KUBE_CONFLICT"
+  | "KUBE_EXPIRED"
+  | "KUBE_FAILED"
+  | "KUBE_INVALID"
+  | "KUBE_MALFORMED"
+  | "KUBE_NOT_FOUND"
+  | "KUBE_RESPONSE_TOO_LARGE"
+  | "KUBE_REVISION_TOO_LARGE"
+  | "KUBE_TIMEOUT"
+  | "KUBE_TOO_MANY_REQUESTS"
+  | "KUBE_UNAUTHORIZED"
+  | "KUBE_UNAVAILABLE";
+
+/** A failed operation, with the message "OPERATION: reason". `data` may have `status`, `reason` and `retryAfterMs`. */
+export class KubeError extends CodedError {
+  override readonly name = "KubeError";
+  declare readonly code: KubeErrorCode;
+  declare readonly op: string;
+  /** The message without the operation. */
+  readonly detail: string;
+
+  constructor(
+    code: KubeErrorCode,
+    op: string,
+    detail: string,
+    options: Pick<CodedErrorOptions, "cause" | "data"> = {},
+  ) {
+    super(`${op}: ${detail}`, { ...options, code, op });
+    this.detail = detail;
+  }
+}
+
+const CODE_BY_STATUS: Readonly<Record<number, KubeErrorCode>> = {
+  400: "KUBE_INVALID",
+  401: "KUBE_UNAUTHORIZED",
+  403: "KUBE_UNAUTHORIZED",
+  404: "KUBE_NOT_FOUND",
+  409: "KUBE_CONFLICT",
+  410: "KUBE_EXPIRED",
+  422: "KUBE_INVALID",
+  429: "KUBE_TOO_MANY_REQUESTS",
+  502: "KUBE_UNAVAILABLE",
+  503: "KUBE_UNAVAILABLE",
+  504: "KUBE_TIMEOUT",
+};
+
+/** A proxy may respond with a whole HTML page. */
+const MAX_MESSAGE_LENGTH = 500;
+
+/**
+ * Converts a failure response or the ERROR event of a watch.
+ *
+ * @param body A meta/v1 `Status`, or the response text.
+ * @param retryAfter The Retry-After header, in seconds.
+ */
+export function statusError(op: string, status: number, body: unknown, retryAfter?: string): KubeError {
+  const { reason, message, details } = isObject(body) ? body : ({ message: body } as JsonObject);
+  const { retryAfterSeconds, causes } = isObject(details) ? details : {};
+  const text = typeof message === "string" ? message.trim().slice(0, MAX_MESSAGE_LENGTH) : "";
+  const retryAfterMs = 1000 * Number(retryAfter ?? retryAfterSeconds);
+  const code = specificCode(status, reason, text, causes) ?? CODE_BY_STATUS[status] ?? "KUBE_FAILED";
+  const data = { status, ...(reason !== undefined && { reason }), ...(retryAfterMs > 0 && { retryAfterMs }) };
+  return new KubeError(code, op, text || `HTTP ${status}`, { data });
+}
+
+function specificCode(status: number, reason: unknown, message: string, causes: unknown): KubeErrorCode | undefined {
+  if (reason === "AlreadyExists") return "KUBE_ALREADY_EXISTS";
+  if (reason === "Expired" || reason === "Gone") return "KUBE_EXPIRED";
+  // The object was deleted, and another one has its name.
+  if (status === 409 && message.includes("UID in precondition")) return "KUBE_NOT_FOUND";
+  const isAhead =
+    message.includes("Too large resource version") ||
+    [causes].flat().some((cause) => isObject(cause) && cause["reason"] === "ResourceVersionTooLarge");
+  return status === 504 && isAhead ? "KUBE_REVISION_TOO_LARGE" : undefined;
+}
+
+const UNREACHABLE = /^E(?:CONN\w+|HOST\w+|NET\w+|PIPE|NOTFOUND|AI_AGAIN|TIMEDOUT)$/;
+
+/** Converts a socket, DNS or TLS error. A KubeError is returned unchanged. */
+export function networkError(op: string, cause: unknown): KubeError {
+  if (cause instanceof KubeError) return cause;
+  const first: unknown = cause instanceof AggregateError ? cause.errors[0] : cause;
+  const isUnreachable = first instanceof Error && "code" in first && UNREACHABLE.test(String(first.code));
+  return new KubeError(isUnreachable ? "KUBE_UNAVAILABLE" : "KUBE_FAILED", op, messageOf(first), { cause });
+}

@@ -1,0 +1,191 @@
+import { hasCode, messageOf } from "@bulrush/base";
+import { isObject, type JsonObject } from "@bulrush/model";
+import { type Codec, PROTOBUF_MEDIA_TYPE } from "./encoding/codec.ts";
+import { KubeError, statusError } from "./errors.ts";
+import type { KubeRequest, KubeTransport } from "./transport.ts";
+
+/** The objects of one resource type, or a subset of them. */
+export interface Collection {
+  readonly apiVersion: string;
+  readonly plural: string;
+  /** Absent or empty: all namespaces, or a cluster-scoped type. */
+  readonly namespace?: string;
+  readonly name?: string;
+  readonly labelSelector?: string;
+  /** Allows objects to lack the fields that network policy does not need. Pods are then requested as protobuf. */
+  readonly allowPartial?: boolean;
+}
+
+export interface ObjectPage {
+  readonly objects: readonly unknown[];
+  /** The list's resourceVersion on its last page, and "" on the others. */
+  readonly revision: string;
+}
+
+/** A meta/v1 `WatchEvent`. Nothing after an error event can be trusted. */
+export type KubeEvent =
+  | { readonly type: "added" | "modified" | "deleted"; readonly object: unknown }
+  | { readonly type: "bookmark"; readonly revision: string; readonly endsInitialEvents: boolean }
+  | { readonly type: "error"; readonly error: KubeError };
+
+/** The server ended the watch, it was interrupted or aborted, or it was silent for too long. */
+export type WatchEnd = "completed" | "interrupted" | "idle";
+
+/** Yields non-empty batches of events in order. Never throws. Abort the request's signal to close it. */
+export type Watch = AsyncGenerator<readonly KubeEvent[], WatchEnd>;
+
+interface ListOptions {
+  /** The list is at least this recent. Default, and for "0": the latest state. */
+  readonly revision?: string;
+  /** Default: 500. */
+  readonly pageSize?: number | undefined;
+  readonly signal: AbortSignal;
+}
+
+interface WatchOptions {
+  readonly revision: string;
+  /** The server ends the watch after this long. */
+  readonly timeoutSeconds: number;
+  /** A watch that is silent for this long is presumed half open. */
+  readonly idleMs: number;
+  /** Starts with an event for each existing object, followed by a bookmark. */
+  readonly sendInitialEvents?: boolean;
+  readonly signal: AbortSignal;
+}
+
+/** The API server limits a request to 3 MiB. */
+const MAX_EVENT_BYTES = 32 * 1024 * 1024;
+
+/** Returns `/apis/GROUP/VERSION[/namespaces/NAMESPACE]/PLURAL`. */
+export function collectionPath({ apiVersion, plural, namespace }: Collection): string {
+  const root = apiVersion === "v1" ? "/api/v1" : `/apis/${apiVersion}`;
+  return `${root}${namespace ? `/namespaces/${encodeURIComponent(namespace)}` : ""}/${plural}`;
+}
+
+/** Describes an operation for messages: "List pods", "Get pods shop/web". */
+export function operationName(verb: string, { plural, namespace, name }: Collection): string {
+  return `${verb} ${plural} ${[namespace, name].filter(Boolean).join("/")}`.trimEnd();
+}
+
+/**
+ * Lists a collection, holding one page in memory at a time.
+ *
+ * @throws KubeError; KUBE_EXPIRED if the list's revision is compacted between two pages.
+ */
+export async function* listPages(
+  transport: KubeTransport,
+  collection: Collection,
+  options: ListOptions,
+): AsyncGenerator<ObjectPage> {
+  const { revision = "", signal } = options;
+  // At resourceVersion 0 the server ignores `limit` and sends everything in one response.
+  const isLatest = revision === "" || revision === "0";
+  const start = isLatest ? {} : { resourceVersion: revision, resourceVersionMatch: "NotOlderThan" };
+  let limit = options.pageSize ?? 500;
+  let token = "";
+  for (;;) {
+    const request = collectionRequest("List", collection, {
+      limit: String(limit),
+      ...(token ? { continue: token } : start),
+    });
+    let list: unknown;
+    try {
+      list = await transport.fetch({ ...request, signal, skipRateLimit: token !== "" });
+    } catch (error) {
+      if (!hasCode(error, "KUBE_RESPONSE_TOO_LARGE") || limit === 1) throw error;
+      limit = Math.ceil(limit / 4);
+      continue;
+    }
+    const { metadata, items } = fieldsOf(list);
+    if (!isObject(metadata) || !(items === null || Array.isArray(items)))
+      throw new KubeError("KUBE_MALFORMED", request.op, "the response is not a list");
+    token = textOf(metadata["continue"]);
+    yield { objects: items ?? [], revision: token ? "" : textOf(metadata["resourceVersion"]) };
+    if (token === "") return;
+  }
+}
+
+/** Resolves once the server has accepted the watch. @throws KubeError. */
+export async function openWatch(
+  transport: KubeTransport,
+  collection: Collection,
+  options: WatchOptions,
+): Promise<Watch> {
+  const { revision, timeoutSeconds, idleMs, sendInitialEvents = false, signal } = options;
+  const request = collectionRequest(sendInitialEvents ? "List" : "Watch", collection, {
+    watch: "true",
+    allowWatchBookmarks: "true",
+    timeoutSeconds: String(timeoutSeconds),
+    resourceVersion: revision,
+    ...(sendInitialEvents && { sendInitialEvents: "true", resourceVersionMatch: "NotOlderThan" }),
+  });
+  const { body, codec } = await transport.open({ ...request, signal, timeoutMs: idleMs });
+  return readEvents(request.op, body, codec);
+}
+
+function collectionRequest(verb: string, collection: Collection, query: KubeRequest["query"]): KubeRequest {
+  const { apiVersion, plural, name, labelSelector, allowPartial } = collection;
+  const useProtobuf = allowPartial === true && apiVersion === "v1" && plural === "pods";
+  return {
+    op: operationName(verb, collection),
+    path: collectionPath(collection),
+    query: { fieldSelector: name === undefined ? undefined : `metadata.name=${name}`, labelSelector, ...query },
+    headers: useProtobuf ? { accept: `${PROTOBUF_MEDIA_TYPE}, application/json` } : {},
+  };
+}
+
+async function* readEvents(op: string, body: AsyncIterable<Buffer>, codec: Codec): Watch {
+  let pending: Buffer = Buffer.alloc(0);
+  try {
+    for await (const chunk of body) {
+      pending = pending.length === 0 ? chunk : Buffer.concat([pending, chunk]);
+      const events: KubeEvent[] = [];
+      try {
+        for (let length = codec.frameLength(pending); length > 0; length = codec.frameLength(pending)) {
+          events.push(toEvent(op, codec.decodeFrame(pending.subarray(0, length))));
+          pending = pending.subarray(length);
+        }
+        if (pending.length > MAX_EVENT_BYTES) throw new Error(`larger than ${MAX_EVENT_BYTES} bytes`);
+      } catch (cause) {
+        const error = new KubeError("KUBE_MALFORMED", op, `invalid event: ${messageOf(cause)}`, { cause });
+        yield [...events, { type: "error", error }];
+        return "interrupted";
+      }
+      if (events.length > 0) yield events;
+    }
+    return "completed";
+  } catch (error) {
+    return hasCode(error, "KUBE_TIMEOUT") ? "idle" : "interrupted";
+  }
+}
+
+function toEvent(op: string, event: unknown): KubeEvent {
+  const { type, object } = fieldsOf(event);
+  switch (type) {
+    case "ADDED":
+      return { type: "added", object };
+    case "MODIFIED":
+      return { type: "modified", object };
+    case "DELETED":
+      return { type: "deleted", object };
+    case "BOOKMARK": {
+      const { resourceVersion, annotations } = fieldsOf(fieldsOf(object)["metadata"]);
+      const revision = textOf(resourceVersion);
+      if (revision === "") throw new Error("bookmark without a resourceVersion");
+      const endsInitialEvents = fieldsOf(annotations)["k8s.io/initial-events-end"] === "true";
+      return { type: "bookmark", revision, endsInitialEvents };
+    }
+    case "ERROR":
+      return { type: "error", error: statusError(op, Number(fieldsOf(object)["code"] ?? 0), object) };
+    default:
+      throw new Error(`unknown type "${textOf(type).slice(0, 60)}"`);
+  }
+}
+
+function fieldsOf(value: unknown): JsonObject {
+  return isObject(value) ? value : {};
+}
+
+function textOf(value: unknown): string {
+  return typeof value === "string" ? value : "";
+}

@@ -1,0 +1,30 @@
+/**
+ * How to reach an API server. The first of these that is present applies: `kubeconfigInline`, `kubeconfig`, `server`,
+ * `$HOME/.kube/config`, the pod's ServiceAccount.
+ */
+export interface KubeSettings {
+  /** The contents of a kubeconfig. */
+  readonly kubeconfigInline?: string;
+  /** The paths in KUBECONFIG. The first file that defines an entry wins. */
+  readonly kubeconfig?: readonly string[];
+  readonly home?: string;
+  /** KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT. */
+  readonly inCluster?: { readonly host: string; readonly port: string };
+  /** Contains `token` and `ca.crt`. Default: /var/run/secrets/kubernetes.io/serviceaccount. */
+  readonly serviceAccountDirectory?: string;
+
+  // These override the kubeconfig.
+  readonly context?: string;
+  readonly server?: string;
+  readonly token?: string;
+  readonly keyFile?: string;
+  readonly certFile?: string;
+  readonly caFile?: string;
+  /** Also required for an `http:` server. */
+  readonly insecureSkipTlsVerify?: boolean;
+
+  /** Sustained requests per second. Default: 5. */
+  readonly qps?: number;
+  /** Requests allowed in a burst. Default: 100. */
+  readonly burst?: number;
+}

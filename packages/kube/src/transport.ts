@@ -1,0 +1,207 @@
+import http, { type IncomingMessage } from "node:http";
+import https from "node:https";
+import { abortable, type Clock, hasCode, messageOf } from "@bulrush/base";
+import type { Credentials, CredentialSource } from "./credentials.ts";
+import { type Codec, jsonCodec, PROTOBUF_MEDIA_TYPE } from "./encoding/codec.ts";
+import { KubeError, networkError, statusError } from "./errors.ts";
+import type { RateLimiter } from "./rate-limiter.ts";
+
+export interface KubeRequest {
+  /** Names the operation in errors: "List pods". */
+  readonly op: string;
+  /** Default: GET. */
+  readonly method?: string;
+  readonly path: string;
+  /** Undefined and empty values are omitted. */
+  readonly query?: Readonly<Record<string, string | undefined>>;
+  /** Accept and Content-Type default to JSON. */
+  readonly headers?: Readonly<Record<string, string>>;
+  readonly body?: string | undefined;
+  /** Cancels the request and the reading of its response. */
+  readonly signal?: AbortSignal | undefined;
+  /** Longest wait for the response to start (at most 60 s) and for each chunk of its body. Default: 60 s. */
+  readonly timeoutMs?: number;
+  readonly skipRateLimit?: boolean;
+}
+
+/** The caller must iterate over `body` or abort the request. */
+interface KubeResponse {
+  readonly status: number;
+  readonly retryAfter: string | undefined;
+  readonly codec: Codec;
+  /** Reads on demand, so a slow consumer applies backpressure and causes no timeout. */
+  readonly body: AsyncIterable<Buffer>;
+}
+
+const TIMEOUT_MS = 60_000;
+/** libuv then sends 10 probes, 1 s apart, so a dead peer is detected after about 25 s. */
+const TCP_KEEPALIVE_MS = 15_000;
+const POOL = { keepAlive: true, maxFreeSockets: 8 };
+const MAX_RESPONSE_BYTES = 64 * 1024 * 1024;
+
+/**
+ * Sends every request to one API server, over pooled HTTP/1.1 connections. Methods reject with a KubeError, or with the
+ * reason of the request's signal.
+ */
+export class KubeTransport {
+  readonly #credentials: CredentialSource;
+  readonly #clock: Clock;
+  readonly #limiter: RateLimiter | undefined;
+  /** Node pools connections by TLS material, so a rotated certificate gets a new connection. */
+  readonly #agents = { http: new http.Agent(POOL), https: new https.Agent(POOL) };
+
+  constructor(credentials: CredentialSource, clock: Clock, limiter?: RateLimiter) {
+    this.#credentials = credentials;
+    this.#clock = clock;
+    this.#limiter = limiter;
+  }
+
+  /** Resolves when the response starts, whatever its status. */
+  async send(request: KubeRequest): Promise<KubeResponse> {
+    const { op, signal = new AbortController().signal } = request;
+    if (request.skipRateLimit !== true) await this.#limiter?.acquire(signal);
+    const deadline = new AbortController();
+    const canceled = AbortSignal.any([signal, deadline.signal]);
+    const startTimeoutMs = Math.min(request.timeoutMs ?? TIMEOUT_MS, TIMEOUT_MS);
+    const cancelTimer = this.#startTimer(op, startTimeoutMs, deadline);
+    try {
+      const credentials = await abortable(this.#credentials.current(), canceled).catch((cause: unknown) => {
+        throw new KubeError("KUBE_UNAUTHORIZED", op, `cannot get credentials: ${messageOf(cause)}`, { cause });
+      });
+      const response = await this.#exchange(request, credentials, canceled);
+      const { statusCode: status = 0, headers } = response;
+      if (status === 401) this.#credentials.invalidate?.();
+      const isProtobuf = headers["content-type"]?.startsWith(PROTOBUF_MEDIA_TYPE) === true;
+      const codec = isProtobuf ? (await import("./encoding/protobuf.ts")).protobufCodec : jsonCodec;
+      return {
+        status,
+        codec,
+        retryAfter: headers["retry-after"],
+        body: this.#chunks(request, response, deadline, canceled),
+      };
+    } catch (error) {
+      canceled.throwIfAborted();
+      throw networkError(op, error);
+    } finally {
+      cancelTimer();
+    }
+  }
+
+  /** Like {@link send}, but rejects unless the status is 2xx. */
+  async open(request: KubeRequest): Promise<KubeResponse> {
+    const response = await this.send(request);
+    const { status, codec, retryAfter } = response;
+    if (status >= 200 && status < 300) return response;
+    const bytes = await readBody(request.op, response);
+    let body: unknown;
+    try {
+      body = codec.decode(bytes);
+    } catch {
+      body = bytes.toString();
+    }
+    throw statusError(request.op, status, body, retryAfter);
+  }
+
+  /** Like {@link open}, but resolves with the decoded body. */
+  async fetch(request: KubeRequest): Promise<unknown> {
+    const response = await this.open(request);
+    const bytes = await readBody(request.op, response);
+    try {
+      return response.codec.decode(bytes);
+    } catch (cause) {
+      throw new KubeError("KUBE_MALFORMED", request.op, `invalid response: ${messageOf(cause)}`, { cause });
+    }
+  }
+
+  /** Closes the pooled connections, including those in use. */
+  close(): void {
+    for (const agent of Object.values(this.#agents)) agent.destroy();
+  }
+
+  #exchange(
+    request: KubeRequest,
+    credentials: Credentials,
+    signal: AbortSignal,
+    mayRetry = true,
+  ): Promise<IncomingMessage> {
+    const { server, ...options } = credentials;
+    const { method, path, query = {}, body } = request;
+    return new Promise((resolve, reject) => {
+      signal.throwIfAborted();
+      const url = new URL(server.replace(/\/+$/, "") + path);
+      for (const [name, value] of Object.entries(query)) if (value) url.searchParams.set(name, value);
+      const headers = {
+        accept: "application/json",
+        "user-agent": "bulrush",
+        ...(body !== undefined && { "content-type": "application/json", "content-length": Buffer.byteLength(body) }),
+        ...request.headers,
+        ...credentials.headers,
+      };
+      const [protocol, agent] = url.protocol === "http:" ? [http, this.#agents.http] : [https, this.#agents.https];
+      const outgoing = protocol.request(url, { agent, ...options, method, headers });
+      const abort = (): void => {
+        outgoing.destroy();
+        reject(signal.reason as Error);
+      };
+      signal.addEventListener("abort", abort);
+      outgoing.on("close", () => signal.removeEventListener("abort", abort));
+      outgoing.on("socket", (socket) => socket.setKeepAlive(true, TCP_KEEPALIVE_MS));
+      let hasResponse = false;
+      outgoing.on("response", (response) => {
+        hasResponse = true;
+        resolve(response);
+      });
+      outgoing.on("error", (error) => {
+        if (hasResponse || signal.aborted) return;
+        // The server closed a pooled connection just as we reused it.
+        const isStale = outgoing.reusedSocket && (hasCode(error, "ECONNRESET") || hasCode(error, "EPIPE"));
+        if (isStale && mayRetry) resolve(this.#exchange(request, credentials, signal, false));
+        else reject(error);
+      });
+      outgoing.end(body);
+    });
+  }
+
+  async *#chunks(
+    { op, timeoutMs = TIMEOUT_MS }: KubeRequest,
+    response: IncomingMessage,
+    deadline: AbortController,
+    canceled: AbortSignal,
+  ): AsyncGenerator<Buffer> {
+    let cancelTimer = this.#startTimer(op, timeoutMs, deadline);
+    try {
+      for await (const chunk of response) {
+        cancelTimer();
+        yield chunk as Buffer;
+        cancelTimer = this.#startTimer(op, timeoutMs, deadline);
+      }
+    } catch (error) {
+      if (!canceled.aborted) throw networkError(op, error);
+    } finally {
+      cancelTimer();
+    }
+    canceled.throwIfAborted();
+  }
+
+  #startTimer(op: string, timeoutMs: number, deadline: AbortController): () => void {
+    return this.#clock.after(timeoutMs, () => {
+      deadline.abort(new KubeError("KUBE_TIMEOUT", op, `no response for ${timeoutMs / 1000} s`));
+      // If one connection is half open, the idle ones probably are too.
+      for (const { freeSockets } of Object.values(this.#agents))
+        for (const socket of Object.values(freeSockets).flat()) socket?.destroy();
+    });
+  }
+}
+
+/** @throws KubeError KUBE_RESPONSE_TOO_LARGE above 64 MiB. */
+export async function readBody(op: string, { body }: KubeResponse): Promise<Buffer> {
+  const chunks: Buffer[] = [];
+  let length = 0;
+  for await (const chunk of body) {
+    length += chunk.length;
+    if (length > MAX_RESPONSE_BYTES)
+      throw new KubeError("KUBE_RESPONSE_TOO_LARGE", op, `the response exceeds ${MAX_RESPONSE_BYTES} bytes`);
+    chunks.push(chunk);
+  }
+  return Buffer.concat(chunks);
+}

@@ -1,0 +1,57 @@
+import type { Clock } from "@bulrush/base";
+import {
+  type KubeEvent,
+  type KubeSettings,
+  type KubeTransport,
+  listPages,
+  openTransport,
+  openWatch,
+} from "@bulrush/kube";
+import { type EndpointSliceResource, isObject } from "@bulrush/model";
+import type { SliceEvent, SliceFeed } from "./service-servers.ts";
+
+interface SliceFeedOptions {
+  readonly kube: KubeSettings;
+  readonly namespace: string;
+  readonly serviceName: string;
+  readonly clock: Clock;
+}
+
+/** The server ends a watch after five minutes, so a longer silence means that the connection is dead. */
+const WATCH_LIMITS = { timeoutSeconds: 300, idleMs: 330_000 };
+
+/** Lists and watches the EndpointSlices of one Service. Connects on first use; requests fail with a KubeError. */
+export function sliceFeed({ kube, namespace, serviceName, clock }: SliceFeedOptions): SliceFeed & { close(): void } {
+  const labelSelector = `kubernetes.io/service-name=${serviceName}`;
+  const collection = { apiVersion: "discovery.k8s.io/v1", plural: "endpointslices", namespace, labelSelector };
+  let transport: KubeTransport | undefined;
+  const connect = async (): Promise<KubeTransport> => (transport ??= await openTransport(kube, clock));
+  return {
+    async list(signal) {
+      const pages = await Array.fromAsync(listPages(await connect(), collection, { signal }));
+      return {
+        slices: pages.flatMap(({ objects }) => objects.filter(isSlice)),
+        revision: pages.at(-1)?.revision ?? "",
+      };
+    },
+    async *watch(revision, signal) {
+      for await (const events of await openWatch(await connect(), collection, { ...WATCH_LIMITS, revision, signal }))
+        yield events.flatMap(toSliceEvents);
+    },
+    close: () => transport?.close(),
+  };
+}
+
+function toSliceEvents(event: KubeEvent): SliceEvent[] {
+  if (event.type === "error") throw event.error;
+  if (event.type === "bookmark") return [];
+  const { type, object } = event;
+  if (!isSlice(object)) throw new Error("Received an invalid EndpointSlice");
+  return [type === "deleted" ? { type, name: object.metadata.name } : { type: "set", slice: object }];
+}
+
+function isSlice(value: unknown): value is EndpointSliceResource {
+  if (!isObject(value) || !isObject(value["metadata"]) || typeof value["metadata"]["name"] !== "string") return false;
+  // Both lists are null while the Service has no pods.
+  return [value["endpoints"] ?? [], value["ports"] ?? []].every((list) => Array.isArray(list) && list.every(isObject));
+}
