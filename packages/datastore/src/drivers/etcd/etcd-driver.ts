@@ -17,7 +17,7 @@ import { ALLOW_PROFILE } from "../common/allow-profile.ts";
 import type { DatastoreContext } from "../../api/context.ts";
 import { EtcdClient } from "./client/etcd-client.ts";
 import { type Event, EVENT_DELETE, type KeyValue, type ResponseHeader } from "./client/messages.ts";
-import { RANGE } from "./client/methods.ts";
+import { RANGE } from "./client/rpc.ts";
 import { checkedEtcdConfig, type EtcdDatastoreConfig } from "./etcd-config.ts";
 import { EtcdWatch } from "./etcd-watch.ts";
 import { type KeyRange, placeOf, rangeOf } from "./key-layout.ts";

@@ -6,12 +6,9 @@ import {
   ALL_WATCHES,
   type Event,
   type WatchRequest as EtcdWatchRequest,
-  watchRequest,
   type WatchResponse,
-  watchResponse,
 } from "./client/messages.ts";
-import { RANGE } from "./client/methods.ts";
-import { decodeMessage, encodeMessage } from "./client/protobuf.ts";
+import { RANGE, WATCH } from "./client/rpc.ts";
 import { codeOfText, isOfMember, rpcError } from "./client/rpc-error.ts";
 import type { KeyRange } from "./key-layout.ts";
 import { formatRevision, type Place } from "./revision.ts";
@@ -199,7 +196,7 @@ export class EtcdWatch implements WatchStream {
       for (;;) {
         if (this.#isClosed) return undefined;
         const bytes = call.read() as Buffer | null;
-        if (bytes !== null) return decodeMessage(watchResponse, bytes);
+        if (bytes !== null) return WATCH.response.decode(bytes);
         if (this.#isEnded) return undefined;
         if (isLate) return "silent";
         await new Promise<void>((resolve) => {
@@ -219,7 +216,7 @@ export class EtcdWatch implements WatchStream {
   }
 
   #send(request: EtcdWatchRequest): void {
-    this.#open.call.write(encodeMessage(watchRequest, request));
+    this.#open.call.write(WATCH.request.encode(request));
   }
 
   #fail(error: DatastoreError): readonly WatchEvent[] {

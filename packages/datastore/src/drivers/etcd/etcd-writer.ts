@@ -23,7 +23,7 @@ import {
   TARGET_MOD,
   TARGET_VERSION,
 } from "./client/messages.ts";
-import { LEASE_GRANT, RANGE, TXN } from "./client/methods.ts";
+import { LEASE_GRANT, RANGE, TXN } from "./client/rpc.ts";
 import { checkedEtcdConfig, type EtcdDatastoreConfig } from "./etcd-config.ts";
 import { type KeyRange, keyOf, LEGACY_VERSION_KEY, rangeOf } from "./key-layout.ts";
 import { rangePages } from "./range-pages.ts";

@@ -2,7 +2,7 @@ import { status } from "@grpc/grpc-js";
 import { DatastoreError } from "../../api/errors.ts";
 import type { EtcdClient } from "./client/etcd-client.ts";
 import type { KeyValue, RangeResponse, ResponseHeader } from "./client/messages.ts";
-import { RANGE } from "./client/methods.ts";
+import { RANGE } from "./client/rpc.ts";
 import { statusOf } from "./client/rpc-error.ts";
 import type { KeyRange } from "./key-layout.ts";
 

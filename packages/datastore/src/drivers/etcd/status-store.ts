@@ -3,7 +3,7 @@ import { DatastoreError } from "../../api/errors.ts";
 import type { StatusStore } from "../../api/status-store.ts";
 import { EtcdClient } from "./client/etcd-client.ts";
 import type { RequestOp } from "./client/messages.ts";
-import { LEASE_GRANT, TXN } from "./client/methods.ts";
+import { LEASE_GRANT, TXN } from "./client/rpc.ts";
 import { checkedEtcdConfig, type EtcdDatastoreConfig } from "./etcd-config.ts";
 import { rangePages } from "./range-pages.ts";
 

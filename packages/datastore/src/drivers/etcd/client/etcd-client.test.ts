@@ -7,7 +7,7 @@ import { rangePages } from "../range-pages.ts";
 import { header, ScriptedEtcd } from "../testing/scripted-etcd.ts";
 import { EtcdClient } from "./etcd-client.ts";
 import type { KeyValue } from "./messages.ts";
-import { RANGE, TXN } from "./methods.ts";
+import { RANGE, TXN } from "./rpc.ts";
 
 const NEVER = new AbortController().signal;
 const KEY = { key: Buffer.from("k") };

@@ -6,7 +6,7 @@ import { readCredentials } from "./credentials.ts";
 import { type Endpoint, formatEndpoint } from "./endpoint.ts";
 import { findEndpoints, hasCertificates, type ResolveSrv } from "./find-endpoints.ts";
 import { Member, type WatchCall } from "./member.ts";
-import type { Method } from "./methods.ts";
+import type { Method } from "./rpc.ts";
 import { isClosed, isOfMember, isOfToken, rpcError } from "./rpc-error.ts";
 
 export interface EtcdClientOptions {
@@ -75,7 +75,7 @@ export class EtcdClient {
         }
         const isGone = isOfMember(error);
         if (isGone) this.giveUp(member);
-        if (!isGone || !method.isRead || attempt >= this.#endpoints.length)
+        if (!isGone || !method.isRetryable || attempt >= this.#endpoints.length)
           throw rpcError(method.op, member.name, error);
       }
     }

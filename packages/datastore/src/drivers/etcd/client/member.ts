@@ -10,8 +10,7 @@ import { abortable, type Clock } from "@bulrush/base";
 import { DatastoreError } from "../../../api/errors.ts";
 import { targetNameOf } from "./credentials.ts";
 import { type Endpoint, formatEndpoint, hostAndPort } from "./endpoint.ts";
-import { AUTHENTICATE, type Method, STATUS, WATCH_PATH } from "./methods.ts";
-import { decodeMessage, encodeMessage } from "./protobuf.ts";
+import { AUTHENTICATE, type Method, STATUS, WATCH } from "./rpc.ts";
 import { detailsOf } from "./rpc-error.ts";
 
 /** How long an answer may take, connecting and logging in included. */
@@ -84,7 +83,7 @@ export class Member {
   /** A stream of watch requests and responses, both as bytes. It ends with `cancel`. */
   async openWatch(signal: AbortSignal): Promise<WatchCall> {
     const metadata = await this.#metadata(signal);
-    return this.#client.makeBidiStreamRequest(WATCH_PATH, asIs, asIs, metadata, {});
+    return this.#client.makeBidiStreamRequest(WATCH.path, asIs, asIs, metadata, {});
   }
 
   /** The next call logs in again. */
@@ -154,7 +153,7 @@ export class Member {
     signal.throwIfAborted();
     const bytes = await new Promise<Buffer>((resolve, reject) => {
       let isLate = false;
-      const message = encodeMessage(method.request, request);
+      const message = method.request.encode(request);
       // Throws if the member was closed meanwhile: nothing may be left waiting then.
       const call = this.#client.makeUnaryRequest(method.path, asIs, asIs, message, metadata, {}, (error, answer) => {
         cancelTimer();
@@ -170,7 +169,7 @@ export class Member {
       });
       signal.addEventListener("abort", onAbort, { once: true });
     });
-    return decodeMessage(method.response, bytes);
+    return method.response.decode(bytes);
   }
 }
 

@@ -9,24 +9,14 @@ import {
 } from "@grpc/grpc-js";
 import {
   type AuthenticateRequest,
-  authenticateRequest,
-  authenticateResponse,
   type RangeRequest,
-  rangeRequest,
   type RangeResponse,
-  rangeResponse,
-  statusResponse,
   type TxnRequest,
-  txnRequest,
   type TxnResponse,
-  txnResponse,
   type WatchRequest,
-  watchRequest,
   type WatchResponse,
-  watchResponse,
 } from "../client/messages.ts";
-import { AUTHENTICATE, RANGE, STATUS, TXN, WATCH_PATH } from "../client/methods.ts";
-import { decodeMessage, encodeMessage, type Schema } from "../client/protobuf.ts";
+import { AUTHENTICATE, type Method, RANGE, STATUS, TXN, WATCH } from "../client/rpc.ts";
 
 /** What a script answers: a response, a refusal, or nothing ever. */
 type Scripted<T> = T | Partial<StatusObject> | "silent";
@@ -101,30 +91,30 @@ export class ScriptedEtcd {
       txn: define(TXN.path, false),
       authenticate: define(AUTHENTICATE.path, false),
       status: define(STATUS.path, false),
-      watch: define(WATCH_PATH, true),
+      watch: define(WATCH.path, true),
     };
     server.addService(
       service as never,
       {
-        range: unary(rangeRequest, rangeResponse, (request, token) => ({
+        range: unary(RANGE, (request, token) => ({
           header: header(1),
           kvs: [],
           more: false,
           count: 0,
           ...asObject(script.onRange?.(request, token)),
         })),
-        txn: unary(txnRequest, txnResponse, (request) => ({
+        txn: unary(TXN, (request) => ({
           header: header(1),
           succeeded: true,
           responses: [],
           ...asObject(script.onTxn?.(request)),
         })),
-        authenticate: unary(authenticateRequest, authenticateResponse, (request) => ({
+        authenticate: unary(AUTHENTICATE, (request) => ({
           header: header(1),
           token: "",
           ...asObject(script.onAuthenticate?.(request)),
         })),
-        status: unary({}, statusResponse, () => ({ header: header(1), version: script.version ?? "3.6.8" })),
+        status: unary(STATUS, () => ({ header: header(1), version: script.version ?? "3.6.8" })),
         watch: (call: ServerDuplexStream<Buffer, Buffer>) => etcd.#accept(call),
       } as never,
     );
@@ -162,7 +152,7 @@ export class ScriptedEtcd {
     const requests: WatchRequest[] = [];
     let wake: (() => void) | undefined;
     call.on("data", (bytes: Buffer) => {
-      requests.push(decodeMessage(watchRequest, bytes));
+      requests.push(WATCH.request.decode(bytes));
       wake?.();
     });
     call.on("error", () => {});
@@ -177,7 +167,7 @@ export class ScriptedEtcd {
         }
       },
       send: (response) => {
-        call.write(encodeMessage(watchResponse, { ...EMPTY_WATCH, ...response }));
+        call.write(WATCH.response.encode({ ...EMPTY_WATCH, ...response }));
       },
       end: () => call.end(),
     });
@@ -197,17 +187,16 @@ function asObject<T>(scripted: Scripted<T> | undefined): object {
 }
 
 function unary<Request, Response extends object>(
-  request: Schema<Request>,
-  response: Schema<Response>,
+  { request, response }: Method<Request, Response>,
   answer: (request: Request, token: string | undefined) => Response,
 ): handleUnaryCall<Buffer, Buffer> {
   return (call, callback) => {
     const token = call.metadata.get("token")[0];
-    const made = answer(decodeMessage(request, call.request), typeof token === "string" ? token : undefined);
+    const made = answer(request.decode(call.request), typeof token === "string" ? token : undefined);
     if (SILENT in made) return;
     if ("code" in made) {
       const { code, details } = made as unknown as Partial<StatusObject>;
       callback({ code: code ?? status.UNKNOWN, details: details ?? "", metadata: new Metadata() });
-    } else callback(null, encodeMessage(response, made));
+    } else callback(null, response.encode(made));
   };
 }
