@@ -32,7 +32,7 @@ async function listen(server: Server): Promise<string> {
 }
 
 const echoServer = createServer({ cert, key, requestCert: true, rejectUnauthorized: false }, (request, response) => {
-  const socket = request.socket as TLSSocket;
+  const socket = request.socket as TLSSocket & { servername?: string };
   const token = request.headers.authorization?.replace("Bearer ", "");
   const client = socket.getPeerCertificate().subject?.CN;
   response.statusCode = token === "expired" ? 401 : 200;

@@ -28,11 +28,13 @@ export function sliceFeed({ kube, namespace, serviceName, clock }: SliceFeedOpti
   const connect = async (): Promise<KubeTransport> => (transport ??= await openTransport(kube, clock));
   return {
     async list(signal) {
-      const pages = await Array.fromAsync(listPages(await connect(), collection, { signal }));
-      return {
-        slices: pages.flatMap(({ objects }) => objects.filter(isSlice)),
-        revision: pages.at(-1)?.revision ?? "",
-      };
+      const slices: EndpointSliceResource[] = [];
+      let revision = "";
+      for await (const page of listPages(await connect(), collection, { signal })) {
+        slices.push(...page.objects.filter(isSlice));
+        ({ revision } = page);
+      }
+      return { slices, revision };
     },
     async *watch(revision, signal) {
       for await (const events of await openWatch(await connect(), collection, { ...WATCH_LIMITS, revision, signal }))

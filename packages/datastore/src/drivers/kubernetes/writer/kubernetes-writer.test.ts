@@ -43,7 +43,7 @@ test("legacyVersion() tells the version of a Calico before version 3", async (t)
       { spec: { name: "ClusterGUID", value: "x" } },
       { spec: { name: "CalicoVersion", value: "v2.6.12" } },
     ];
-    answer.end(JSON.stringify({ items }));
+    answer.end(JSON.stringify({ metadata: {}, items }));
     return true;
   });
   assert.equal(await writer.legacyVersion(new AbortController().signal), "v2.6.12");

@@ -140,9 +140,9 @@ export class KubernetesWriter implements DatastoreWriter {
 
   /** Calico before version 3 kept its settings in CRDs named GlobalConfig. */
   async legacyVersion(signal: AbortSignal): Promise<string | undefined> {
-    let items: unknown[];
+    const items: unknown[] = [];
     try {
-      items = (await Array.fromAsync(this.#pages(GLOBAL_CONFIGS, signal))).flat();
+      for await (const page of this.#pages(GLOBAL_CONFIGS, signal)) items.push(...page);
     } catch (error) {
       if (datastoreCodeOf(error) === "DATASTORE_NOT_FOUND") return undefined;
       throw error;

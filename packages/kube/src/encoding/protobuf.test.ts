@@ -1,0 +1,26 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { protobufCodec } from "./protobuf.ts";
+
+// The e2e suite compares this codec with a real API server. These are values that its JSON API cannot create.
+
+/** A length-delimited field of fewer than 128 bytes, in Latin-1. */
+function field(id: number, content: string): string {
+  return String.fromCharCode(id * 8 + 2, content.length) + content;
+}
+
+function decodePod(metadata: string): unknown {
+  return protobufCodec.decode(
+    Buffer.from(`k8s\0${field(1, field(2, "Pod"))}${field(2, field(1, metadata))}`, "latin1"),
+  );
+}
+
+test("replaces invalid UTF-8 in an annotation", () => {
+  const pod = decodePod(field(12, field(1, "a") + field(2, "\xff")));
+  assert.deepEqual(pod, { metadata: { annotations: { a: "\ufffd" } } });
+});
+
+test("tolerates a zero timestamp and one beyond the range of Date", () => {
+  const pod = decodePod(field(8, "") + field(9, `\x08${"\xff".repeat(8)}\x01`));
+  assert.deepEqual(pod, { metadata: { creationTimestamp: null, deletionTimestamp: "9999-12-31T23:59:59Z" } });
+});
