@@ -413,9 +413,6 @@ importers:
       '@grpc/grpc-js':
         specifier: 1.14.7
         version: 1.14.7
-      '@kubernetes/client-node':
-        specifier: 2.0.1
-        version: 2.0.1(bare-buffer@3.7.3)(supports-color@7.2.0)
       p-map:
         specifier: 7.1.2
         version: 7.1.2
@@ -488,9 +485,19 @@ importers:
       js-yaml:
         specifier: 5.5.0
         version: 5.5.0
+      protobufjs:
+        specifier: 8.8.1
+        version: 8.8.1
+      valibot:
+        specifier: 1.6.0
+        version: 1.6.0(typescript@7.0.2)
       yaml:
         specifier: 2.9.1
         version: 2.9.1
+    devDependencies:
+      '@bulrush/testkit':
+        specifier: workspace:*
+        version: link:../testkit
 
   packages/model:
     dependencies:

@@ -2,9 +2,9 @@ import { readdirSync, readFileSync } from "node:fs";
 import { Agent } from "node:https";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
-import { setTimeout as sleep } from "node:timers/promises";
 import { systemClock } from "@bulrush/base";
 import { KubeTransport } from "@bulrush/kube";
+import { waitFor } from "@bulrush/testkit";
 
 const TIMEOUT_MS = 120_000;
 const CRDS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
@@ -183,11 +183,9 @@ export class KubeAdmin {
     };
     for (const { name } of versions.filter(({ served }) => served)) {
       const path = `/apis/${group}/${name}/${names.plural}?limit=1`;
-      for (const startMs = performance.now(); (await this.request("GET", path)).status !== 200; ) {
-        if (performance.now() - startMs > TIMEOUT_MS)
-          throw new Error(`${path} is not served after ${TIMEOUT_MS / 1000} s`);
-        await sleep(50);
-      }
+      await waitFor(`${path} is served`, async () => (await this.request("GET", path)).status === 200, {
+        timeoutMs: TIMEOUT_MS,
+      });
     }
   }
 
