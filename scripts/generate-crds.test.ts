@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { crdFiles } from "../packages/model/src/crd/files.ts";
+import { crdFiles } from "./generate-crds.ts";
 
 const CRDS = join(import.meta.dirname, "..", "deploy", "crds");
 

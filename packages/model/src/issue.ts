@@ -10,6 +10,8 @@ export interface Issue {
   readonly message: string;
   /** Set on an error whose field is still unambiguous, such as a CIDR with host bits. It is enforced as written. */
   readonly enforceable?: true;
+  /** The stable identifier of a warning. */
+  readonly code?: string;
 }
 
 export function errorAt(path: FieldPath, message: string): Issue {
@@ -29,7 +31,7 @@ export function isBlocking(issue: Issue): boolean {
 export function formatPath(path: FieldPath): string {
   return path
     .map((part, index) => {
-      if (typeof part === "number" || !/^\w+$/.test(part)) return `[${part}]`;
+      if (typeof part === "number" || !/^!?\w+$/.test(part)) return `[${part}]`;
       return index === 0 ? part : `.${part}`;
     })
     .join("");

@@ -122,7 +122,7 @@ test("validate warns of an action in lower case as of what it counts as, and exi
   assert.deepEqual([code, out], [0, "1 resource, all valid, 1 warning\n"]);
   assert.match(
     err,
-    /^warning: -:1: NetworkPolicy shop\/p: spec\.ingress\[0\]\.action: It counts as "Allow"; .*"allow" \[word-in-other-case\]\n$/,
+    /^warning: -:1: NetworkPolicy shop\/p: spec\.ingress\[0\]\.action: Treated as "Allow"; .*"allow" \[word-in-other-case\]\n$/,
   );
   const written = await runCli(["convert", "-f", "-"], policy("allow"));
   assert.equal(written.out, (await runCli(["convert", "-f", "-"], policy("Allow"))).out, "as it is enforced");

@@ -1,8 +1,6 @@
 import type { ManifestResource, Problem } from "@bulrush/convert";
-import { formatPath, validateResource } from "@bulrush/model";
 import { lint } from "../lint/lint.ts";
 import type { Warning, WarningCode } from "../lint/warning.ts";
-import { asClear } from "./as-clear.ts";
 import type { ManifestInput } from "./manifests.ts";
 
 /** A problem with the code of a warning. */
@@ -41,10 +39,7 @@ export interface Judged {
   readonly problems: readonly CodedProblem[];
 }
 
-/**
- * Checks each resource as its author wrote it (actions and types in any case, which count so), and joins that with what loading and converting found, and with warnings
- * about what is legal and surely not meant.
- */
+/** Groups the problems found by loading and conversion by resource, and adds lint warnings for valid resources. */
 export function judgeManifests({ resources, updates, problems }: ManifestInput): Judged {
   const bySource = Map.groupBy(problems, ({ source }) => source);
   // What is said of a field stands at the field's own line.
@@ -60,7 +55,7 @@ export function judgeManifests({ resources, updates, problems }: ManifestInput):
     const named = byName.get(nameIn(entry.source, kind, metadata.namespace, metadata.name)) ?? [];
     const found = [...new Set([...(bySource.get(entry.source) ?? []), ...named])];
     for (const problem of found) rest.delete(problem);
-    byEntry.set(entry, withoutRepeats(validated(entry), found));
+    byEntry.set(entry, found);
   }
   const good = resources.filter((entry) => !byEntry.get(entry)?.some(({ severity }) => severity === "error"));
   for (const warning of lint(good, updates)) byEntry.get(warning.entry)?.push(asProblem(warning));
@@ -93,33 +88,6 @@ function asProblem({ code, entry, field, message }: Warning): CodedProblem {
 /** A resource by its name, in the document that it stands in. */
 function nameIn(source: Problem["source"], kind = "", namespace = "", name = ""): string {
   return JSON.stringify([source?.file, source?.document, kind, namespace, name]);
-}
-
-function validated({ resource, source }: ManifestResource): Problem[] {
-  const { kind, metadata } = resource;
-  return validateResource(asClear(resource)).map(({ path, message }) => ({
-    severity: "error",
-    message,
-    source,
-    kind,
-    ...(metadata.namespace !== undefined && { namespace: metadata.namespace }),
-    name: metadata.name,
-    ...(path.length > 0 && { field: formatPath(path) }),
-  }));
-}
-
-/** Converting finds again what checking has found, in other words: of one field the first word is enough. */
-function withoutRepeats(checked: readonly Problem[], found: readonly Problem[]): Problem[] {
-  const fields = checked.map(({ field }) => field ?? "");
-  const isNew = ({ field = "" }: Problem): boolean =>
-    !fields.some(
-      (known) =>
-        known === field ||
-        field.startsWith(`${known}.`) ||
-        known.startsWith(`${field}.`) ||
-        known.startsWith(`${field}[`),
-    );
-  return [...checked, ...found.filter(isNew)];
 }
 
 function judgement(

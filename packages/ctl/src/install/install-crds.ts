@@ -1,5 +1,6 @@
 import type { CalicoGroupVersion } from "@bulrush/datastore";
-import { CALICO_CRD_V1, CALICO_V3, customResourceDefinition, RESOURCE_DEFINITIONS } from "@bulrush/model";
+import { CALICO_CRD_V1, CALICO_V3 } from "@bulrush/model";
+import { customResourceDefinitions } from "@bulrush/model/crd";
 import {
   ApisApi,
   CustomObjectsApi,
@@ -39,7 +40,7 @@ export async function installCrds(io: CommandIo): Promise<void> {
   }
 
   const applied: { readonly apiVersion: string; readonly plural: string }[] = [];
-  for (const definition of RESOURCE_DEFINITIONS.filter(({ apiVersion }) => apiVersion !== unused)) {
+  for (const definition of customResourceDefinitions().filter(({ apiVersion }) => apiVersion !== unused)) {
     const { group, version } = parseApiVersion(definition.apiVersion);
     const name = `${definition.plural}.${group}`;
     const existing = await readCrd(api, name);
@@ -49,7 +50,7 @@ export async function installCrds(io: CommandIo): Promise<void> {
         await io.err.write(`warning: CRD ${name} does not serve ${version}, so Bulrush ignores its objects\n`);
       continue;
     }
-    const patch = { ...CRDS, name, body: customResourceDefinition(definition), fieldManager: FIELD_MANAGER };
+    const patch = { ...CRDS, name, body: definition.manifest, fieldManager: FIELD_MANAGER };
     const serverSideApply = setHeaderOptions("Content-Type", PatchStrategy.ServerSideApply);
     await request(`apply CRD ${name}`, api.patchClusterCustomObject(patch, serverSideApply));
     await io.out.write(`CRD ${name} ${existing === undefined ? "created" : "configured"}\n`);

@@ -4,7 +4,6 @@ import { test } from "node:test";
 import { loadManifests } from "@bulrush/datastore/manifests";
 import { convertResources } from "@bulrush/convert";
 import { validateResource } from "@bulrush/model";
-import { asClear } from "../input/as-clear.ts";
 import { lint } from "./lint.ts";
 import { allow, gnp, knp, np, pod, PODS, WEB } from "./testing/manifests.ts";
 import { NETWORK_ROWS } from "./testing/network-rows.ts";
@@ -30,8 +29,7 @@ async function lintOf(objects: readonly object[]): Promise<readonly Warning[]> {
   })();
   const { resources, problems } = await loadManifests("-", { stdin });
   assert.deepEqual(problems, []);
-  for (const { resource } of resources)
-    assert.deepEqual(validateResource(asClear(resource)), [], JSON.stringify(resource));
+  for (const { resource } of resources) assert.deepEqual(validateResource(resource), [], JSON.stringify(resource));
   const warnings = lint(resources, convertResources(resources).updates);
   for (const { message } of warnings) assert.match(message, /^\S.*[^.]$/);
   return warnings;

@@ -11,7 +11,6 @@ import { servicePortWarnings } from "./checks/service-ports.ts";
 import { settingWarnings } from "./checks/settings.ts";
 import { shadowWarnings } from "./checks/shadows.ts";
 import { tierWarnings } from "./checks/tiers.ts";
-import { wordWarnings } from "./checks/words.ts";
 import type { LintContext } from "./context.ts";
 import { policyViews } from "./policy-view.ts";
 import { populationOf } from "./population.ts";
@@ -25,7 +24,6 @@ const CHECKS: readonly ((context: LintContext) => Iterable<Warning>)[] = [
   shadowWarnings,
   networkWarnings,
   poolWarnings,
-  wordWarnings,
   namespaceWarnings,
   servicePortWarnings,
   hostWarnings,

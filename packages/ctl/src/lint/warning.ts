@@ -33,7 +33,6 @@ export const WARNING_CODES = [
   /** Two pools share addresses. */
   "overlapping-pools",
   /** An action or a type in another case than Calico's API has it. */
-  "word-in-other-case",
   /** A policy in a namespace that is not there. */
   "missing-namespace",
   /** A rule has the port of a Service whose pods listen on another one. */

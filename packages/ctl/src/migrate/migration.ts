@@ -1,8 +1,8 @@
-import { messageOf } from "@bulrush/base";
-import { applyResource, datastoreCodeOf, type DatastoreWriter, saysTheSame } from "@bulrush/datastore";
-import { resourceIdOf } from "@bulrush/convert";
-import { BUILT_IN_TIERS, CALICO_V3, type Resource, validateResource } from "@bulrush/model";
 import pMap from "p-map";
+import { messageOf } from "@bulrush/base";
+import { resourceIdOf } from "@bulrush/convert";
+import { applyResource, datastoreCodeOf, type DatastoreWriter, saysTheSame } from "@bulrush/datastore";
+import { BUILT_IN_TIERS, CALICO_V3, formatIssue, type Resource, validateResource } from "@bulrush/model";
 import { inputError } from "../errors.ts";
 import { typeName } from "../store/resource-types.ts";
 import { WRITES_AT_ONCE } from "../store/write-order.ts";
@@ -138,7 +138,7 @@ function checkValid(copies: readonly KindInventory[], state: string): void {
       // Calico itself gives handles names in etcd that no other kind may have.
       const checked = type.kind === "IPAMHandle" ? copyFor(resource, "kubernetes") : resource;
       const [issue] = validateResource(checked ?? resource);
-      if (issue !== undefined) bad.push(`${shown(resource)}: ${issue.path}: ${issue.message}`);
+      if (issue !== undefined) bad.push(`${shown(resource)}: ${formatIssue(issue)}`);
     }
   }
   if (bad.length > 0) throw inputError(`The source holds what is not valid; ${state}:\n${named(bad)}`);

@@ -1,9 +1,17 @@
-import { readYamlDocuments } from "@bulrush/kube/yaml";
 import { boundedProblems, type ManifestResource, type Problem, type SourcePosition } from "@bulrush/convert";
-import { applyDefaults, isObject, type JsonObject, plainDataIssue, type Resource } from "@bulrush/model";
+import { readYamlDocuments } from "@bulrush/kube/yaml";
+import {
+  applyDefaults,
+  isObject,
+  type Issue,
+  type JsonObject,
+  plainDataIssue,
+  type Resource,
+  validateEnvelope,
+} from "@bulrush/model";
 import { readCrd } from "./crd-codec.ts";
 import { itemsOf } from "./list-items.ts";
-import { checkStructure, type StructureIssue, withoutBadLabels } from "./structure.ts";
+import { withoutBadLabels } from "./structure.ts";
 
 /** What a file holds. With an error among the problems, `resources` are the ones that could be read. */
 export interface ParsedManifest {
@@ -70,9 +78,8 @@ function readObject(
     }
     return;
   }
-  const found = checkStructure(value);
-  const issues = "kind" in found ? [] : found;
-  const readable = "kind" in found ? (value as JsonObject) : withoutBadLabels(value, issues);
+  const issues = validateEnvelope(value);
+  const readable = issues.length === 0 ? (value as JsonObject) : withoutBadLabels(value, issues);
   const resource = readable === undefined ? undefined : applyDefaults(readCrd(withoutNulls(readable)));
   if (resource !== undefined) resources.push({ resource, source: position });
   for (const issue of issues)
@@ -86,12 +93,12 @@ export function withoutNulls(object: JsonObject): Resource {
   return filled({ ...object, metadata: filled(object["metadata"] as JsonObject) }) as unknown as Resource;
 }
 
-function problemOf(issue: StructureIssue, value: unknown, source: SourcePosition): Problem {
+function problemOf(issue: Issue, value: unknown, source: SourcePosition): Problem {
   const { kind, metadata } = isObject(value) ? value : {};
   const { name, namespace } = isObject(metadata) ? metadata : {};
   const field = issue.path.join(".");
   return {
-    severity: issue.isForeign === true ? "warning" : "error",
+    severity: issue.severity,
     message: issue.message,
     source,
     ...(typeof kind === "string" && { kind }),

@@ -1,3 +1,9 @@
+/** `80`, `"8000:8999"` (inclusive) or the name of a port. */
+export type Port = number | string;
+
+/** A protocol number (1-255) or a lower-case name: tcp, udp, icmp, icmpv6, sctp, udplite. */
+export type Protocol = number | string;
+
 /** Protocol numbers (IANA) of the names that rules may use. */
 export const PROTOCOL_NUMBERS: ReadonlyMap<string, number> = new Map([
   ["icmp", 1],
@@ -21,4 +27,32 @@ export function protocolNumber(value: unknown): number | undefined {
 export function hasPorts(value: unknown): boolean {
   const number = protocolNumber(value);
   return number !== undefined && WITH_PORTS.has(number);
+}
+
+/** Converts a v3 protocol (a number, or a name in any case) to its v1 form. Returns undefined if it is invalid. */
+export function parseProtocol(value: unknown): Protocol | undefined {
+  if (typeof value !== "string") return protocolNumber(value);
+  if (/^\d{1,3}$/.test(value)) return protocolNumber(Number(value));
+  const name = value.toLowerCase();
+  return PROTOCOL_NUMBERS.has(name) ? name : undefined;
+}
+
+/** RFC 6335 section 5.1. */
+export const PORT_NAME = /^(?=.{1,15}$)(?=.*[a-z])(?!.*--)[a-z0-9](?:[-a-z0-9]*[a-z0-9])?$/;
+
+/** Converts `80`, `"80"`, `"80:90"` or a name to its v1 form. Returns undefined if the port is invalid. */
+export function parsePort(value: unknown): Port | undefined {
+  if (typeof value === "number") return Number.isInteger(value) && value >= 1 && value <= 65_535 ? value : undefined;
+  if (typeof value !== "string") return undefined;
+  const range = /^(\d{1,5})(?::(\d{1,5}))?$/.exec(value);
+  if (range === null) return PORT_NAME.test(value) ? value : undefined;
+  const first = Number(range[1]);
+  const last = Number(range[2] ?? first);
+  if (first < 1 || first > last || last > 65_535) return undefined;
+  return first === last ? first : `${first}:${last}`;
+}
+
+/** True for a port number or range, false for a name. */
+export function isNumericPort(port: Port): boolean {
+  return typeof port === "number" || /^[\d:]+$/.test(port);
 }

@@ -1,65 +1,121 @@
-/** `80`, `"8000:8999"` (inclusive) or the name of a port. */
-export type Port = number | string;
+import * as v from "valibot";
+import {
+  expect,
+  type Infer,
+  inspect,
+  integer,
+  intOrString,
+  list,
+  object,
+  oneOf,
+  refine,
+  strictObject,
+  string,
+} from "../schema/builders.ts";
+import { net, orEmpty, rulePort, v1Selector } from "../schema/formats.ts";
+import { isPresent } from "../v3/json-object.ts";
+import { hasPorts, isNumericPort, PROTOCOL_NUMBERS, protocolNumber } from "./protocol.ts";
 
-/** A protocol number (1-255) or a lower-case name: tcp, udp, icmp, icmpv6, sctp, udplite. */
-export type Protocol = number | string;
+/** Labels or annotations: a Map in memory and on the wire, an object in JSON. */
+export type LabelMap = ReadonlyMap<string, string>;
 
-/**
- * A v1 rule, in the JSON names of the datastore. Every field is a condition and all must hold; a list holds when one
- * of its values does. An absent field (or empty list) is no condition.
- */
-export interface Rule {
-  /** "" means allow. */
-  readonly action?: "allow" | "deny" | "log" | "next-tier" | "pass" | "";
-  /** Default: both; a protocol of one family alone means that family. */
-  readonly ip_version?: 4 | 6;
-  readonly protocol?: Protocol;
-  /** 0 to 254, for a protocol of "icmp" or "icmpv6"; a code needs a type. */
-  readonly icmp_type?: number;
-  readonly icmp_code?: number;
-  readonly "!protocol"?: Protocol;
-  readonly "!icmp_type"?: number;
-  readonly "!icmp_code"?: number;
-  /** Deprecated single-net forms; merged with the lists by the rule scanner. */
-  readonly src_net?: string;
-  readonly src_nets?: readonly string[];
-  /** Canonical text of what selectors, namespace and service account selectors of the rule come to. */
-  readonly src_selector?: string;
-  readonly src_ports?: readonly Port[];
-  /** A Service whose EndpointSlices say the addresses (for `dst_service` the ports too). */
-  readonly src_service?: string;
-  readonly src_service_ns?: string;
-  readonly dst_net?: string;
-  readonly dst_nets?: readonly string[];
-  readonly dst_selector?: string;
-  readonly dst_ports?: readonly Port[];
-  readonly dst_service?: string;
-  readonly dst_service_ns?: string;
-  readonly "!src_net"?: string;
-  readonly "!src_nets"?: readonly string[];
-  readonly "!src_selector"?: string;
-  readonly "!src_ports"?: readonly Port[];
-  readonly "!dst_net"?: string;
-  readonly "!dst_nets"?: readonly string[];
-  readonly "!dst_selector"?: string;
-  readonly "!dst_ports"?: readonly Port[];
-  /** As written in the resource, here and in the fields that follow: to show the rule, no condition. */
-  readonly orig_src_selector?: string;
-  readonly orig_src_namespace_selector?: string;
-  readonly orig_dst_selector?: string;
-  readonly orig_dst_namespace_selector?: string;
-  readonly orig_not_src_selector?: string;
-  readonly orig_not_dst_selector?: string;
-  readonly orig_src_service_acct_names?: readonly string[];
-  readonly orig_src_service_acct_selector?: string;
-  readonly orig_dst_service_acct_names?: readonly string[];
-  readonly orig_dst_service_acct_selector?: string;
-  readonly http?: HTTPMatch;
-  readonly metadata?: { readonly annotations?: ReadonlyMap<string, string> };
-}
+/** Spelling is not checked: a label that no selector can name is harmless, but a missing endpoint is not. */
+export const labelMap = refine<LabelMap>(
+  { ...v.custom<LabelMap>((value) => value instanceof Map), expects: "a map of labels" },
+  // v.map() would copy every endpoint's labels.
+  inspect(
+    (labels, report) => {
+      for (const [key, value] of labels) {
+        if (typeof key !== "string") report("Expected string keys");
+        else if (typeof value !== "string") report("Expected a string", key);
+      }
+    },
+    { type: "object", additionalProperties: { type: "string" } },
+  ),
+);
 
-/** A method in the list, and a path that is or begins so. Handed on: nf_tables sees no HTTP. */
-export interface HTTPMatch {
-  readonly methods?: readonly string[];
-  readonly paths?: readonly ({ readonly exact: string } | { readonly prefix: string })[];
-}
+const protocol = intOrString(
+  expect(
+    `a protocol number from 1 to 255 or one of ${[...PROTOCOL_NUMBERS.keys()].join(", ")}`,
+    (value) => protocolNumber(value) !== undefined,
+  ),
+);
+const nets = list(string(net));
+/** Deprecated; the rule scanner merges it with the list. */
+const singleNet = string(orEmpty(net));
+const ports = list(rulePort);
+
+const httpMatch = strictObject({
+  methods: list(string()),
+  paths: list(v.union([v.strictObject({ exact: v.string() }), v.strictObject({ prefix: v.string() })])),
+});
+
+/** Passed on to other components; nftables cannot match HTTP. */
+export type HTTPMatch = Infer<typeof httpMatch>;
+
+export const rule = strictObject(
+  {
+    /** "" means allow. */
+    action: oneOf("allow", "deny", "log", "next-tier", "pass", ""),
+    /** Default: both, unless the protocol implies a family. */
+    ip_version: oneOf(4, 6),
+    protocol,
+    icmp_type: integer(0, 254),
+    icmp_code: integer(0, 255),
+    "!protocol": protocol,
+    "!icmp_type": integer(0, 254),
+    "!icmp_code": integer(0, 255),
+    src_net: singleNet,
+    src_nets: nets,
+    /** The rule's endpoint, namespace and service account selectors combined. */
+    src_selector: v1Selector,
+    src_ports: ports,
+    /** Matches the addresses in the Service's EndpointSlices; `dst_service` also matches their ports. */
+    src_service: string(),
+    src_service_ns: string(),
+    dst_net: singleNet,
+    dst_nets: nets,
+    dst_selector: v1Selector,
+    dst_ports: ports,
+    dst_service: string(),
+    dst_service_ns: string(),
+    "!src_net": singleNet,
+    "!src_nets": nets,
+    "!src_selector": v1Selector,
+    "!src_ports": ports,
+    "!dst_net": singleNet,
+    "!dst_nets": nets,
+    "!dst_selector": v1Selector,
+    "!dst_ports": ports,
+    /** The `orig_` fields record the resource's own text for display. They are not conditions. */
+    orig_src_selector: v1Selector,
+    orig_src_namespace_selector: v1Selector,
+    orig_dst_selector: v1Selector,
+    orig_dst_namespace_selector: v1Selector,
+    orig_not_src_selector: v1Selector,
+    orig_not_dst_selector: v1Selector,
+    orig_src_service_acct_names: list(string()),
+    orig_src_service_acct_selector: v1Selector,
+    orig_dst_service_acct_names: list(string()),
+    orig_dst_service_acct_selector: v1Selector,
+    http: httpMatch,
+    metadata: object({ annotations: labelMap }),
+    log_prefix: string(),
+  },
+  inspect((value, report) => {
+    if (hasPorts(value.protocol)) return;
+    for (const field of ["src_ports", "dst_ports", "!src_ports", "!dst_ports"] as const) {
+      // A named port brings its own protocol.
+      if (value[field]?.some((port) => isPresent(value.protocol) || isNumericPort(port)))
+        report("Ports need protocol tcp, udp or sctp", field);
+    }
+  }),
+  inspect((value, report) => {
+    const message = "An ICMP code needs an ICMP type";
+    if (isPresent(value.icmp_code) && !isPresent(value.icmp_type)) report(message, "icmp_code");
+    if (isPresent(value["!icmp_code"]) && !isPresent(value["!icmp_type"])) report(message, "!icmp_code");
+  }),
+);
+
+/** A v1 rule. All conditions must match; a list matches if any entry does. An absent field or empty list matches all. */
+export type Rule = Infer<typeof rule>;

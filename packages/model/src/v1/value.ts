@@ -1,234 +1,254 @@
-import type { Key } from "./key.ts";
-import type { Protocol, Rule } from "./rule.ts";
+/** The v1 values, with Calico's JSON names. They are immutable, so caches, diffs and the graph can share them. */
+import type { Family } from "@bulrush/ip";
+import * as v from "valibot";
+import {
+  anyCaseOf,
+  boolean,
+  constraint,
+  expected,
+  type Infer,
+  inspect,
+  integer,
+  list,
+  number,
+  object,
+  oneOf,
+  record,
+  refine,
+  required,
+  type Schema,
+  string,
+  unique,
+} from "../schema/builders.ts";
+import {
+  addressOf,
+  hostInterface,
+  macAddress,
+  masked,
+  net,
+  netOf,
+  nonEmpty,
+  notLinkLocal,
+  orEmpty,
+  portNumber,
+  v1Name,
+  v1Selector,
+  wireguardKey,
+} from "../schema/formats.ts";
+import { allocationsHaveOwners } from "../v3/ipam.ts";
+import { anyResource } from "../v3/resource.ts";
+import type { KeyType } from "./key.ts";
+import type { Protocol } from "./protocol.ts";
+import { labelMap, rule } from "./rule.ts";
 
-/**
- * The v1 values, in the JSON names of the datastore. They are immutable: whoever makes one never changes it again, so
- * that caches, diffs and the graph may share it. Label and annotation maps are Maps here and on the wire; their JSON
- * form is an object (see json.ts).
- */
-export type LabelMap = ReadonlyMap<string, string>;
+const endpointPort = object({
+  name: required(string(v1Name)),
+  protocol: required<Protocol>(oneOf("tcp", "udp", "sctp")),
+  port: required(portNumber),
+});
+/** A port that rules can refer to by name. */
+export type EndpointPort = Infer<typeof endpointPort>;
 
-/** A port that rules may name. */
-export interface EndpointPort {
-  readonly name: string;
-  readonly protocol: Protocol;
-  /** 1 to 65535. */
-  readonly port: number;
+function natMapping(family: Family) {
+  const ip = required(string(addressOf(family)));
+  return object({ int_ip: ip, ext_ip: ip });
+}
+/** One-to-one NAT in both directions. */
+export type NatMapping = Infer<ReturnType<typeof natMapping>>;
+
+function maxQosValue(name: string): number {
+  if (name === "dscp") return 63;
+  // The kernel stores packet and connection counts in 32 bits.
+  return /Packet|Connections/.test(name) ? 0xffff_ffff : Number.MAX_SAFE_INTEGER;
 }
 
-/** One-to-one, both ways. Addresses without a length. */
-export interface NatMapping {
-  readonly int_ip: string;
-  readonly ext_ip: string;
-}
+const qosControls = refine(
+  record(v.optional(integer(0))),
+  inspect((controls, report) => {
+    for (const [name, value = 0] of Object.entries(controls))
+      if (value > maxQosValue(name)) report(`Expected at most ${maxQosValue(name)}, found ${value}`, name);
+  }),
+);
+/** Limits by name, such as `ingressBandwidth`, in bits, packets or connections. Rates are per second. */
+export type QoSControls = Infer<typeof qosControls>;
 
-/**
- * Limits by name (`ingressBandwidth`): rates in bits or packets a second, bursts in bits or packets, connections;
- * `dscp` is 0 to 63.
- */
-export interface QoSControls {
-  readonly [field: string]: number | undefined;
-}
+const workloadEndpoint = object({
+  /** "active" or "inactive". An inactive endpoint drops all traffic. */
+  state: expected(string()),
+  /** The host-side interface. */
+  name: required(string(nonEmpty)),
+  active_instance_id: string(),
+  mac: v.nullable(string(orEmpty(macAddress))),
+  /** Evaluated in order, after the policies. */
+  profile_ids: expected(list(string(nonEmpty))),
+  ipv4_nets: expected(list(string(netOf(4)))),
+  ipv6_nets: expected(list(string(netOf(6)))),
+  ipv4_nat: list(natMapping(4)),
+  ipv6_nat: list(natMapping(6)),
+  labels: expected(labelMap),
+  ipv4_gateway: string(orEmpty(addressOf(4))),
+  ipv6_gateway: string(orEmpty(addressOf(6))),
+  ports: list(endpointPort),
+  generate_name: string(),
+  /** Source addresses that the workload may use in addition to its own. */
+  allow_spoofed_source_ips: list(string(net)),
+  annotations: labelMap,
+  qosControls,
+});
+export type WorkloadEndpoint = Infer<typeof workloadEndpoint>;
 
-/** An interface of a workload, and what applies to its traffic. */
-export interface WorkloadEndpoint {
-  /** "active" or "inactive": an inactive one drops all its traffic. */
-  readonly state: string;
-  /** Host side interface. */
-  readonly name: string;
-  readonly active_instance_id?: string;
-  /** "aa:bb:cc:dd:ee:ff"; absent where it is not known. */
-  readonly mac?: string | null;
-  /** In order of evaluation, behind the policies. */
-  readonly profile_ids: readonly string[];
-  /** Masked CIDRs; each is one address (/32, /128). */
-  readonly ipv4_nets: readonly string[];
-  readonly ipv6_nets: readonly string[];
-  readonly ipv4_nat?: readonly NatMapping[];
-  readonly ipv6_nat?: readonly NatMapping[];
-  readonly labels: LabelMap;
-  readonly ipv4_gateway?: string;
-  readonly ipv6_gateway?: string;
-  /** Ports that rules may name. */
-  readonly ports?: readonly EndpointPort[];
-  /** The prefix that the pod's name was made of. */
-  readonly generate_name?: string;
-  /** CIDR text: source addresses that it may use beside its own. */
-  readonly allow_spoofed_source_ips?: readonly string[];
-  readonly annotations?: LabelMap;
-  readonly qosControls?: QoSControls;
-}
+const hostEndpoint = object({
+  /** An interface, "*" for all, or "" to find the interface by its expected addresses. */
+  name: expected(string(hostInterface)),
+  /** These also represent the endpoint in IP sets. */
+  expected_ipv4_addrs: expected(list(string(addressOf(4)))),
+  expected_ipv6_addrs: expected(list(string(addressOf(6)))),
+  labels: expected(labelMap),
+  profile_ids: expected(list(string(v1Name))),
+  ports: list(endpointPort),
+  qosControls,
+});
+export type HostEndpoint = Infer<typeof hostEndpoint>;
 
-/** An interface of a host, or all of them, that policies apply to. */
-export interface HostEndpoint {
-  /** Interface name, "*" for any, "" when matched by address. */
-  readonly name: string;
-  /** Without lengths. They find the interface where `name` is "", and stand for it in IP sets. */
-  readonly expected_ipv4_addrs: readonly string[];
-  readonly expected_ipv6_addrs: readonly string[];
-  readonly labels: LabelMap;
-  /** In order of evaluation. */
-  readonly profile_ids: readonly string[];
-  readonly ports?: readonly EndpointPort[];
-  readonly qosControls?: QoSControls;
-}
+const ruleLists = { inbound_rules: expected(list(rule)), outbound_rules: expected(list(rule)) };
 
-/** A policy in v1 form; rules in order of evaluation. */
-export interface Policy {
-  /** Absent for the global kinds. */
-  readonly namespace?: string;
-  /** Never "". */
-  readonly tier: string;
+const policy = object(
+  {
+    ...ruleLists,
+    /** Absent for the global kinds. */
+    namespace: string(),
+    tier: expected(string(orEmpty(v1Name))),
+    /** Lower first; absent sorts last. */
+    order: number,
+    /** Includes the namespace of a namespaced policy. */
+    selector: expected(v1Selector),
+    /** The three flags apply to host endpoints only. */
+    untracked: boolean,
+    pre_dnat: boolean,
+    apply_on_forward: boolean,
+    /** Empty or absent means both directions. */
+    types: list<string>(anyCaseOf("ingress", "egress")),
+    performance_hints: list<string>(oneOf("AssumeNeededOnEveryNode"), unique),
+    staged_action: string(),
+    annotations: labelMap,
+  },
+  constraint({
+    message: "untracked and pre_dnat exclude each other",
+    field: "pre_dnat",
+    violated: (value) => value.untracked === true && value.pre_dnat === true,
+  }),
+);
+export type Policy = Infer<typeof policy>;
+
+const tier = object({
   /** Lower first; absent sorts last. */
-  readonly order?: number;
-  readonly inbound_rules: readonly Rule[];
-  readonly outbound_rules: readonly Rule[];
-  /** Canonical text; of a namespaced policy it holds the namespace too. */
-  readonly selector: string;
-  /** Before conntrack, and only for host endpoints, as `pre_dnat` and `apply_on_forward` are. */
-  readonly untracked?: boolean;
-  readonly pre_dnat?: boolean;
-  readonly apply_on_forward?: boolean;
-  /** "ingress", "egress"; empty or absent means both. */
-  readonly types?: readonly string[];
-  readonly performance_hints?: readonly string[];
-  /** Of the staged kinds: "Set", "Delete"; see the v3 resource. */
-  readonly staged_action?: string;
-  readonly annotations?: LabelMap;
-}
+  order: number,
+  /** Applies when a policy of the tier selects the endpoint and no rule decides. */
+  defaultAction: expected(oneOf("Deny", "Pass")),
+});
+export type Tier = Infer<typeof tier>;
 
-/** Orders policies: all of a lower tier come before those of a higher one. */
-export interface Tier {
-  /** Lower first; absent sorts last. */
-  readonly order?: number;
-  /** What ends the tier for an endpoint that some policy of it selects where none decided. */
-  readonly defaultAction: "Deny" | "Pass";
-}
+const profileRules = object(ruleLists);
+export type ProfileRules = Infer<typeof profileRules>;
 
-/** Rules in order of evaluation. */
-export interface ProfileRules {
-  readonly inbound_rules: readonly Rule[];
-  readonly outbound_rules: readonly Rule[];
-}
+const networkSet = object({
+  nets: expected(list(string(net))),
+  labels: expected(labelMap),
+  /** A namespaced set inherits the labels of its namespace's profile. */
+  profile_ids: list(string(nonEmpty)),
+});
+export type NetworkSet = Infer<typeof networkSet>;
 
-/** Endpoints of the profile inherit these; their own labels win. */
-export type ProfileLabels = LabelMap;
+/** "" disables the encapsulation. */
+const encapsulationMode = expected(oneOf("always", "cross-subnet", ""));
 
-/** Networks that selectors match by the set's labels. */
-export interface NetworkSet {
-  /** CIDR text or bare addresses; of both families. */
-  readonly nets: readonly string[];
-  readonly labels: LabelMap;
-  /** Of a namespaced set: its namespace's, whose labels it inherits. */
-  readonly profile_ids?: readonly string[];
-}
+const ipPool = object({
+  cidr: required(string(net, masked, notLinkLocal)),
+  /** "tunl0" if IPIP is enabled, otherwise "". */
+  ipip: expected(string()),
+  ipip_mode: encapsulationMode,
+  vxlan_mode: encapsulationMode,
+  /** Traffic to destinations outside all pools gets the host's source address. */
+  masquerade: expected(boolean),
+  ipam: expected(boolean),
+  /** Stops new assignments. Routes and NAT remain. */
+  disabled: expected(boolean),
+  disableBGPExport: expected(boolean),
+  assignment_mode: expected(oneOf("Automatic", "Manual")),
+  /** Empty means every use. */
+  allowed_uses: expected(list(string())),
+});
+export type IPPool = Infer<typeof ipPool>;
 
-/** A pool of workload addresses. */
-export interface IPPool {
-  /** As in its key. */
-  readonly cidr: string;
-  /** "tunl0" where IPIP is on, else "". */
-  readonly ipip: string;
-  /** "" is off. At most one of it and `vxlan_mode` is on. */
-  readonly ipip_mode: "always" | "cross-subnet" | "";
-  readonly vxlan_mode: "always" | "cross-subnet" | "";
-  /** What leaves all pools gets the host's address. */
-  readonly masquerade: boolean;
-  /** False: addresses are no longer given out of it. */
-  readonly ipam: boolean;
-  /** No new addresses are given out of it. Routes and NAT of it stay. */
-  readonly disabled: boolean;
-  readonly disableBGPExport: boolean;
-  /** "Manual": only who asks for it by name gets an address. */
-  readonly assignment_mode: "Automatic" | "Manual";
-  /** "Workload", "Tunnel", "LoadBalancer"; empty means every use. */
-  readonly allowed_uses: readonly string[];
-}
+const blockAttribute = object({
+  handle_id: v.nullable(string()),
+  /** Keys include "node", "pod", "namespace" and "type". */
+  secondary: record(string()),
+  alternateOwnerAttrs: record(string()),
+  releasedAt: string(),
+});
+/** The owner of one or more addresses of a block. */
+export type BlockAttribute = Infer<typeof blockAttribute>;
 
-/** Who has an address. Several addresses may share one. */
-export interface BlockAttribute {
-  readonly handle_id?: string | null;
-  /** Free text by name: "node", "pod", "namespace", "type" ("ipipTunnelAddress" ...). */
-  readonly secondary?: Readonly<Record<string, string>>;
-  readonly alternateOwnerAttrs?: Readonly<Record<string, string>>;
-  readonly releasedAt?: string;
-}
+const block = object(
+  {
+    cidr: required(string(net, masked)),
+    /** "host:<node>" or "virtual:<name>". */
+    affinity: v.nullable(string()),
+    /** For each address, an index into `attributes`, or null if it is free. */
+    allocations: expected(list(v.nullable(integer(0)))),
+    /** Ordinals of the free addresses. */
+    unallocated: expected(list(number)),
+    attributes: expected(list(blockAttribute)),
+    sequenceNumber: number,
+    sequenceNumberForAllocation: record(number),
+    deleted: boolean,
+  },
+  allocationsHaveOwners,
+);
+/** An IPAM block. */
+export type Block = Infer<typeof block>;
 
-/** A block of IPAM as it is stored. `allocations` has one entry for each address, in order. */
-export interface Block {
-  readonly cidr: string;
-  /** "host:<node>", "virtual:<x>" or none. */
-  readonly affinity?: string | null;
-  /** By ordinal: an index into `attributes`, or null when free. */
-  readonly allocations: readonly (number | null)[];
-  /** Ordinals of the free addresses. */
-  readonly unallocated: readonly number[];
-  /** Who has the addresses; `allocations` point here. */
-  readonly attributes: readonly BlockAttribute[];
-  readonly sequenceNumber?: number;
-  readonly sequenceNumberForAllocation?: Readonly<Record<string, number>>;
-  /** True while it is being taken away. */
-  readonly deleted?: boolean;
-}
+const blockAffinity = object({ state: string(), deleted: boolean });
+export type BlockAffinity = Infer<typeof blockAffinity>;
 
-/** What a host has told of its WireGuard devices. */
-export interface Wireguard {
-  readonly interfaceIPv4Addr?: string;
-  /** Base64 of 32 bytes. */
-  readonly publicKey?: string;
-  readonly interfaceIPv6Addr?: string;
-  readonly publicKeyV6?: string;
-}
+const wireguard = object({
+  interfaceIPv4Addr: string(orEmpty(addressOf(4))),
+  publicKey: string(orEmpty(wireguardKey)),
+  interfaceIPv6Addr: string(orEmpty(addressOf(6))),
+  publicKeyV6: string(orEmpty(wireguardKey)),
+});
+export type Wireguard = Infer<typeof wireguard>;
 
-/** The value beside its key. */
-export interface BlockAffinity {
-  /** "pending", "confirmed" or "pendingDeletion". */
-  readonly state?: string;
-  readonly deleted?: boolean;
-}
+/** HostConfig values that describe a node's tunnels. All others are settings, which the agent parses. */
+export const TUNNEL_CONFIG_SCHEMAS: ReadonlyMap<string, Schema> = new Map([
+  ["IPv4VXLANTunnelAddr", string(orEmpty(addressOf(4)))],
+  ["IPv6VXLANTunnelAddr", string(orEmpty(addressOf(6)))],
+  ["VXLANTunnelMACAddr", string(orEmpty(macAddress))],
+  ["VXLANTunnelMACAddrV6", string(orEmpty(macAddress))],
+]);
 
-/** The shape shared by everything that has Kubernetes metadata. Spec and status stay as they were written. */
-export interface Resource {
-  readonly apiVersion: string;
-  readonly kind: string;
-  readonly metadata: ResourceMetadata;
-  readonly spec?: unknown;
-  readonly status?: unknown;
-}
+/** The schema of the value under each key type. Changing a shape changes the sync protocol. */
+export const V1_VALUE_SCHEMAS = {
+  WorkloadEndpoint: workloadEndpoint,
+  HostEndpoint: hostEndpoint,
+  Policy: policy,
+  Tier: tier,
+  ProfileRules: profileRules,
+  ProfileLabels: labelMap,
+  NetworkSet: networkSet,
+  IPPool: ipPool,
+  Block: block,
+  BlockAffinity: blockAffinity,
+  HostConfig: string(),
+  GlobalConfig: string(),
+  ReadyFlag: boolean,
+  Wireguard: wireguard,
+  Resource: anyResource,
+} satisfies Record<KeyType, Schema>;
 
-/** Kubernetes' ObjectMeta, as far as it is read. Times are RFC 3339 text. */
-export interface ResourceMetadata {
-  readonly name: string;
-  readonly namespace?: string;
-  readonly uid?: string;
-  readonly resourceVersion?: string;
-  readonly generation?: number;
-  readonly generateName?: string;
-  readonly creationTimestamp?: string;
-  readonly deletionTimestamp?: string;
-  readonly labels?: Readonly<Record<string, string>>;
-  readonly annotations?: Readonly<Record<string, string>>;
-  readonly ownerReferences?: readonly unknown[];
-}
-
-/** The type of the value under each type of key. */
-export interface ValueOf {
-  WorkloadEndpoint: WorkloadEndpoint;
-  HostEndpoint: HostEndpoint;
-  Policy: Policy;
-  Tier: Tier;
-  ProfileRules: ProfileRules;
-  ProfileLabels: ProfileLabels;
-  NetworkSet: NetworkSet;
-  IPPool: IPPool;
-  Block: Block;
-  BlockAffinity: BlockAffinity;
-  HostConfig: string;
-  GlobalConfig: string;
-  ReadyFlag: boolean;
-  Wireguard: Wireguard;
-  Resource: Resource;
-}
-
-/** Of any key. */
-export type Value = ValueOf[Key["type"]];
+/** The value type under each key type. */
+export type ValueOf = { [K in KeyType]: Infer<(typeof V1_VALUE_SCHEMAS)[K]> };
+export type Value = ValueOf[KeyType];
+/** Labels that the profile's endpoints inherit. An endpoint's own labels take precedence. */
+export type ProfileLabels = ValueOf["ProfileLabels"];

@@ -1,73 +1,112 @@
-import type { ResourceOf, StringMap } from "./object.ts";
+/** Configuration of the cluster, the agents and Calico's controllers. */
+import { FELIX_FIELD_SCHEMAS, felixResourceProblems } from "@bulrush/config";
+import * as v from "valibot";
+import {
+  boolean,
+  celRule,
+  type Check,
+  constraint,
+  describe,
+  enforceable,
+  type Fields,
+  type Infer,
+  inspect,
+  integer,
+  list,
+  object,
+  oneOf,
+  openApi,
+  record,
+  refine,
+  string,
+  tolerantObject,
+} from "../schema/builders.ts";
+import { duration, enabledOrDisabled, maxLength, net, selector } from "../schema/formats.ts";
+import type { JsonObject } from "./json-object.ts";
+import type { ResourceOf } from "./resource.ts";
 
-export interface IPPoolSpec {
-  /** As it was written; the v1 pool has it masked. */
-  readonly cidr: string;
-  /** Default "Never"; so of `vxlanMode`. At most one of the two is anything else. */
-  readonly ipipMode?: "Always" | "CrossSubnet" | "Never";
-  readonly vxlanMode?: "Always" | "CrossSubnet" | "Never";
-  readonly natOutgoing?: boolean;
-  readonly disabled?: boolean;
-  readonly disableBGPExport?: boolean;
-  /** Prefix length of its blocks. Default 26, and 122 for IPv6. */
-  readonly blockSize?: number;
-  readonly nodeSelector?: string;
-  readonly namespaceSelector?: string;
-  /** Default: Workload and Tunnel. */
-  readonly allowedUses?: readonly ("Workload" | "Tunnel" | "LoadBalancer")[];
-  readonly assignmentMode?: "Automatic" | "Manual";
-}
+export const clusterInformationSpec = tolerantObject({
+  clusterGUID: string(),
+  clusterType: describe("Comma-separated list of the cluster's components.", string()),
+  calicoVersion: string(),
+  datastoreReady: describe("While false, agents do not program the dataplane.", boolean),
+  variant: string(),
+});
+export type ClusterInformationSpec = Infer<typeof clusterInformationSpec>;
 
-/** Of the one named `default`. */
-export interface ClusterInformationSpec {
-  readonly clusterGUID?: string;
-  readonly clusterType?: string;
-  readonly calicoVersion?: string;
-  /** False: clients wait until it is true again. */
-  readonly datastoreReady?: boolean;
-  readonly variant?: string;
-}
+const settingFields: Fields = Object.fromEntries(
+  Object.entries(FELIX_FIELD_SCHEMAS).map(([field, keywords]) => [field, refine(v.unknown(), openApi(keywords))]),
+);
 
-/** A port that no policy may cut off; `net` (CIDR text) narrows it to peers. Default: all peers of both families. */
-export interface ProtoPort {
-  /** "tcp", "udp" or "sctp", in any case of letters; "" means tcp. */
-  readonly protocol: string;
-  readonly port: number;
-  readonly net?: string;
-}
+export const felixConfigurationSpec = object(
+  {
+    ...settingFields,
+    nodeSelector: describe(
+      "The nodes that this configuration applies to. Not allowed in default or node.<name>.",
+      selector,
+    ),
+  },
+  celRule(
+    "!has(self.routeTableRange) || !has(self.routeTableRanges) || size(self.routeTableRanges) == 0",
+    "routeTableRange and routeTableRanges exclude each other",
+  ),
+);
+export type FelixConfigurationResource = ResourceOf<Infer<typeof felixConfigurationSpec> & Readonly<JsonObject>>;
 
-/** The fields with a form of their own; all others are plain (see the datastore package's field table). */
-export interface FelixConfigurationSpec {
-  readonly [field: string]: unknown;
-  readonly nodeSelector?: string;
-  readonly failsafeInboundHostPorts?: readonly ProtoPort[];
-  readonly failsafeOutboundHostPorts?: readonly ProtoPort[];
-  readonly routeTableRange?: { readonly min: number; readonly max: number };
-  readonly routeTableRanges?: readonly { readonly min: number; readonly max: number }[];
-  readonly healthTimeoutOverrides?: readonly { readonly name: string; readonly timeout: string }[];
-  readonly bpfConntrackTimeouts?: StringMap;
-}
+/** An invalid setting must reach the agent, which keeps its last good value or refuses to start. */
+export const felixConfigurationChecks: Check<FelixConfigurationResource>[] = [
+  enforceable(
+    inspect((resource, report) => {
+      for (const { path, message } of felixResourceProblems(resource)) report(message, ...path);
+    }),
+  ),
+  enforceable(
+    constraint({
+      message: "nodeSelector is not allowed in a configuration named default or node.<name>",
+      violated: ({ metadata: { name }, spec }) =>
+        Boolean(spec?.nodeSelector) && (name === "default" || name.startsWith("node.")) && [["spec", "nodeSelector"]],
+      cel: "!has(self.spec) || !has(self.spec.nodeSelector) || self.spec.nodeSelector == '' || !(self.metadata.name == 'default' || self.metadata.name.startsWith('node.'))",
+    }),
+  ),
+];
 
-/** As far as it is read: the one named `default` counts. */
-export interface BGPConfigurationSpec {
-  readonly asNumber?: number | string;
-  readonly nodeToNodeMeshEnabled?: boolean;
-  readonly serviceClusterIPs?: readonly { readonly cidr: string }[];
-  readonly serviceExternalIPs?: readonly { readonly cidr: string }[];
-  readonly serviceLoadBalancerIPs?: readonly { readonly cidr: string }[];
-}
+const period = object({ reconcilerPeriod: duration });
 
-/** As far as it is read. `node` and `nodeSelector` exclude each other; neither means every node. */
-export interface BGPPeerSpec {
-  readonly node?: string;
-  readonly nodeSelector?: string;
-  readonly peerIP?: string;
-  readonly peerSelector?: string;
-  readonly asNumber?: number | string;
-}
+export const controllersSpec = object({
+  logSeverityScreen: string(),
+  healthChecks: enabledOrDisabled,
+  etcdV3CompactionPeriod: duration,
+  prometheusMetricsPort: integer(0, 65_535),
+  debugProfilePort: integer(0, 65_535),
+  controllers: object({
+    node: object({
+      reconcilerPeriod: duration,
+      syncLabels: enabledOrDisabled,
+      leakGracePeriod: duration,
+      hostEndpoint: object({
+        autoCreate: enabledOrDisabled,
+        createDefaultHostEndpoint: string(),
+        templates: list(
+          object({
+            generateName: string(maxLength(253)),
+            interfaceCIDRs: list(string(net)),
+            interfacePattern: string(),
+            labels: record(string()),
+            nodeSelector: selector,
+          }),
+        ),
+      }),
+    }),
+    policy: period,
+    workloadEndpoint: period,
+    serviceAccount: period,
+    namespace: period,
+    loadBalancer: object({ assignIPs: oneOf("AllServices", "RequestedServicesOnly") }),
+    policyMigration: object({ enabled: string() }),
+  }),
+});
 
-export type IPPoolResource = ResourceOf<IPPoolSpec>;
-export type ClusterInformationResource = ResourceOf<ClusterInformationSpec>;
-export type FelixConfigurationResource = ResourceOf<FelixConfigurationSpec>;
-export type BGPConfigurationResource = ResourceOf<BGPConfigurationSpec>;
-export type BGPPeerResource = ResourceOf<BGPPeerSpec>;
+export const controllersStatus = object({
+  runningConfig: controllersSpec,
+  environmentVars: record(string()),
+});

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Resource } from "../v1/value.ts";
+import type { Resource } from "./resource.ts";
 import { applyDefaults } from "./defaults.ts";
 
 function calico(kind: string, spec: unknown, metadata: object = {}): Resource {

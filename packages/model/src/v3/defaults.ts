@@ -1,9 +1,8 @@
-import { ipPoolSpec } from "../schema/network.ts";
-import { defaultsOf } from "../schema/shape.ts";
-import type { Resource, ResourceMetadata } from "../v1/value.ts";
+import { FELIX_CONFIGURATION_DEFAULTS } from "@bulrush/config";
 import { NAMESPACE_LABEL, ORCHESTRATOR_LABEL, SERVICE_ACCOUNT_LABEL } from "../v1/well-known.ts";
 import { CALICO_CRD_V1, CALICO_V3, kindFacts } from "./kind.ts";
-import { containersWithDefaults, portsWithDefaults } from "./port-defaults.ts";
+import { blockSizesOf, IP_POOL_DEFAULTS } from "./ipam.ts";
+import type { Resource, ResourceMetadata } from "./resource.ts";
 import { calicoPolicyTypes, kubernetesPolicyTypes, tierDefaults } from "./policy-defaults.ts";
 import { isObject, type JsonObject } from "./json-object.ts";
 
@@ -28,17 +27,10 @@ const kubernetesPolicy: Fill = (spec) => {
 };
 
 const ipPool: Fill = (spec) => ({
-  blockSize: typeof spec["cidr"] === "string" && spec["cidr"].includes(":") ? 122 : 26,
-  ...defaultsOf(ipPoolSpec),
+  blockSize: blockSizesOf(typeof spec["cidr"] === "string" ? spec["cidr"] : "").default,
+  ...IP_POOL_DEFAULTS,
   ...withoutEmpty(spec),
 });
-
-/** Fields that Calico's client adds to the FelixConfiguration named `default`. */
-export const FELIX_CONFIGURATION_DEFAULTS: Readonly<Record<string, string>> = {
-  floatingIPs: "Disabled",
-  bpfConnectTimeLoadBalancing: "TCP",
-  bpfHostNetworkedNATWithoutCTLB: "Enabled",
-};
 
 const felixConfiguration: Fill = (spec, resource) =>
   resource.metadata.name === "default" ? { ...FELIX_CONFIGURATION_DEFAULTS, ...spec } : spec;
@@ -128,4 +120,22 @@ function withoutEmpty(spec: JsonObject): JsonObject {
 /** True for both names under which Calico's kinds are stored. */
 export function isCalicoVersion(apiVersion: string): boolean {
   return apiVersion === CALICO_V3 || apiVersion === CALICO_CRD_V1;
+}
+
+/** Ports of any Kubernetes shape, with protocol TCP where none is named. */
+function portsWithDefaults(ports: readonly unknown[]): readonly unknown[] {
+  return ports.map((port) => {
+    if (!isObject(port)) return port;
+    const protocol = port["protocol"];
+    return protocol === undefined || protocol === null || protocol === "" ? { ...port, protocol: "TCP" } : port;
+  });
+}
+
+/** Containers with the defaults of their ports. */
+function containersWithDefaults(containers: readonly unknown[]): readonly unknown[] {
+  return containers.map((container) =>
+    isObject(container) && Array.isArray(container["ports"])
+      ? { ...container, ports: portsWithDefaults(container["ports"]) }
+      : container,
+  );
 }

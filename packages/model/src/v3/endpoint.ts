@@ -1,57 +1,144 @@
-import type { QoSControls } from "../v1/value.ts";
-import type { ResourceOf } from "./object.ts";
+/** Host and workload endpoints. */
+import { parseDscp } from "@bulrush/config";
+import { containsAddress, isHostCidr, parseAddress, parseCidr } from "@bulrush/ip";
+import * as v from "valibot";
+import {
+  constraint,
+  describe,
+  enforceable,
+  expect,
+  expected,
+  type Infer,
+  inspect,
+  integer,
+  intOrString,
+  list,
+  object,
+  record,
+  refine,
+  required,
+  strictObject,
+  string,
+  tolerantObject,
+} from "../schema/builders.ts";
+import {
+  address,
+  addressOf,
+  dnsSubdomain,
+  hostInterface,
+  macAddress,
+  matching,
+  net,
+  netWhere,
+  nonEmpty,
+  orEmpty,
+  portName,
+  portNumber,
+  v1Name,
+} from "../schema/formats.ts";
+import { hasPorts } from "../v1/protocol.ts";
+import type { ResourceOf } from "./resource.ts";
 
-/** A port of the endpoint, which rules may name. */
-export interface EndpointPortSpec {
-  readonly name?: string;
-  readonly protocol: string | number;
-  readonly port: number;
-  /** WorkloadEndpoint only. */
-  readonly hostPort?: number;
-  readonly hostIP?: string;
-}
+const nodeName = string(nonEmpty, enforceable(dnsSubdomain));
+/** In evaluation order. */
+const profiles = list(string(v1Name));
 
-/** One-to-one, both ways. */
-export interface NatSpec {
-  readonly internalIP: string;
-  readonly externalIP: string;
-}
+const portFields = {
+  protocol: required(
+    intOrString(expect("TCP, UDP or SCTP", (name) => typeof name === "string" && hasPorts(name.toLowerCase()))),
+  ),
+  port: required(portNumber),
+};
 
-/** Made of a pod, or stored where the orchestrator is another one. */
-export interface WorkloadEndpointSpec {
-  readonly orchestrator: string;
-  readonly workload?: string;
-  /** The name of its Node. */
-  readonly node: string;
-  readonly containerID?: string;
-  readonly pod?: string;
-  readonly endpoint: string;
-  readonly serviceAccountName?: string;
-  /** CIDR text or addresses; each is one address. */
-  readonly ipNetworks?: readonly string[];
-  readonly ipNATs?: readonly NatSpec[];
-  readonly ipv4Gateway?: string;
-  readonly ipv6Gateway?: string;
-  /** In order of evaluation. */
-  readonly profiles?: readonly string[];
-  readonly interfaceName?: string;
-  readonly mac?: string;
-  readonly ports?: readonly EndpointPortSpec[];
-  /** CIDR text: source addresses that it may use beside its own. */
-  readonly allowSpoofedSourcePrefixes?: readonly string[];
-  readonly qosControls?: QoSControls;
-}
+export const hostEndpointSpec = strictObject(
+  {
+    node: required(describe("The node that has the interface.", nodeName)),
+    interfaceName: describe('An interface, or "*" for all.', string(hostInterface)),
+    expectedIPs: describe("Addresses of the interface. They identify it if it is not named.", list(string(address))),
+    profiles,
+    ports: list(tolerantObject({ name: required(string(v1Name, enforceable(portName))), ...portFields })),
+  },
+  constraint({
+    message: "expected an interface or expectedIPs",
+    field: "interfaceName",
+    violated: (spec) => !spec.interfaceName && !spec.expectedIPs?.length,
+    cel: "(has(self.interfaceName) && self.interfaceName != '') || (has(self.expectedIPs) && size(self.expectedIPs) > 0)",
+  }),
+);
+export type HostEndpointSpec = Infer<typeof hostEndpointSpec>;
 
-/** At least one of `interfaceName` and `expectedIPs` is set. */
-export interface HostEndpointSpec {
-  readonly node?: string;
-  /** "*": all interfaces of the node. */
-  readonly interfaceName?: string;
-  readonly expectedIPs?: readonly string[];
-  /** In order of evaluation. */
-  readonly profiles?: readonly string[];
-  readonly ports?: readonly EndpointPortSpec[];
-}
+const workloadPort = tolerantObject({
+  name: string(orEmpty(v1Name), enforceable(orEmpty(portName))),
+  ...portFields,
+  hostPort: integer(0, 65_535),
+  hostIP: string(),
+});
+export type EndpointPortSpec = Infer<typeof workloadPort>;
 
+const nat = tolerantObject(
+  { internalIP: required(string(address)), externalIP: required(string(address)) },
+  constraint({
+    message: "Expected an address of the same family as internalIP",
+    field: "externalIP",
+    violated: ({ internalIP, externalIP }) => internalIP.includes(":") !== externalIP.includes(":"),
+  }),
+);
+export type NatSpec = Infer<typeof nat>;
+
+/** Conversion clamps each limit to the range that the kernel supports. */
+const qosControls = refine(
+  record(v.nullish(intOrString())),
+  inspect((controls, report) => {
+    for (const [name, value] of Object.entries(controls)) {
+      const limit = value ?? 0;
+      if (name === "dscp" ? parseDscp(limit) === undefined : typeof limit !== "number" || limit < 0)
+        report(
+          name === "dscp" ? "Expected a DSCP name or a number from 0 to 63" : "Expected a whole number from 0",
+          name,
+        );
+    }
+  }),
+);
+
+export const workloadEndpointSpec = object(
+  {
+    orchestrator: expected(string()),
+    workload: string(),
+    node: required(nodeName),
+    containerID: string(),
+    pod: string(),
+    endpoint: expected(string()),
+    serviceAccountName: string(),
+    /** A wider network would claim the addresses of other workloads. */
+    ipNetworks: list(string(net, netWhere("a network of one address", isHostCidr))),
+    ipNATs: list(nat),
+    ipv4Gateway: string(orEmpty(addressOf(4))),
+    ipv6Gateway: string(orEmpty(addressOf(6))),
+    // The profile of a service account can have a longer name than v1 allows elsewhere.
+    profiles: list(string(nonEmpty, enforceable(v1Name))),
+    interfaceName: required(
+      string(
+        nonEmpty,
+        enforceable(matching("an interface name of 1 to 15 letters, digits and _ . -", /^[\w.-]{0,15}$/)),
+      ),
+    ),
+    mac: string(orEmpty(macAddress)),
+    ports: list(workloadPort),
+    /** Source addresses that the workload may use in addition to its own. */
+    allowSpoofedSourcePrefixes: list(string(net)),
+    qosControls,
+  },
+  enforceable(
+    inspect(({ ipNetworks, ipNATs }, report) => {
+      if (!ipNATs?.length) return;
+      const networks = ipNetworks?.flatMap((text) => parseCidr(text) ?? []) ?? [];
+      for (const [index, { internalIP }] of ipNATs.entries()) {
+        const internal = parseAddress(internalIP);
+        if (internal !== undefined && !networks.some((network) => containsAddress(network, internal)))
+          report(`Expected an address among ipNetworks, found "${internalIP}"`, "ipNATs", index, "internalIP");
+      }
+    }),
+  ),
+);
+export type WorkloadEndpointSpec = Infer<typeof workloadEndpointSpec>;
 export type WorkloadEndpointResource = ResourceOf<WorkloadEndpointSpec>;
-export type HostEndpointResource = ResourceOf<HostEndpointSpec>;

@@ -5,3 +5,8 @@ export type JsonObject = Record<string, unknown>;
 export function isObject(value: unknown): value is JsonObject {
   return typeof value === "object" && value !== null && !Array.isArray(value) && !(value instanceof Map);
 }
+
+/** Whether an optional field has a value. `null` means absent. */
+export function isPresent<T>(value: T): value is NonNullable<T> {
+  return value !== undefined && value !== null;
+}

@@ -1,112 +1,476 @@
+/** The registry of resource kinds. CONTRIBUTING.md describes how to add one. */
 import { nearestName } from "@bulrush/base";
+import {
+  type Check,
+  type Fields,
+  object,
+  passThrough,
+  required,
+  type Schema,
+  tolerantObject,
+} from "../schema/builders.ts";
+import { dnsLabel, dnsSubdomain } from "../schema/formats.ts";
+import { bgpConfigurationSpec, bgpFilterSpec, bgpPeerSpec, nodeStatusReport, nodeStatusRequest } from "./bgp.ts";
+import {
+  clusterInformationSpec,
+  controllersSpec,
+  controllersStatus,
+  felixConfigurationChecks,
+  felixConfigurationSpec,
+} from "./configuration.ts";
+import { hostEndpointSpec, workloadEndpointSpec } from "./endpoint.ts";
+import {
+  blockAffinitySpec,
+  ipamBlockSpec,
+  ipamConfigSpec,
+  ipamHandleSpec,
+  ipPoolSpec,
+  ipReservationSpec,
+  legacyBlockAffinitySpec,
+} from "./ipam.ts";
+import {
+  addressesMatchType,
+  endpointSliceFields,
+  kubernetesNodeSpec,
+  kubernetesNodeStatus,
+  podSpec,
+  podStatus,
+  serviceName,
+  serviceSpec,
+  serviceStatus,
+} from "./kubernetes-core.ts";
+import {
+  clusterNetworkPolicySpec,
+  kubernetesNetworkPolicySpec,
+  stagedKubernetesNetworkPolicySpec,
+} from "./kubernetes-policy.ts";
+import { nodeSpec, nodeStatus } from "./node.ts";
+import {
+  builtInTierChecks,
+  globalNetworkPolicySpec,
+  globalPolicyName,
+  namespacedPolicyName,
+  networkPolicySpec,
+  networkSetSpec,
+  noNamespaceLabel,
+  profileSpec,
+  stagedGlobalNetworkPolicySpec,
+  stagedNetworkPolicySpec,
+  tierName,
+  tierSpec,
+} from "./policy.ts";
+import { commonFields } from "./resource.ts";
 
-/** A group and version that we read. */
 export const CALICO_V3 = "projectcalico.org/v3";
-/** The same resources as their CRDs store them. */
+/** The legacy API group, in which Calico's CRDs store the same kinds. */
 export const CALICO_CRD_V1 = "crd.projectcalico.org/v1";
 
-/** What is known of a kind that may stand in a manifest. */
-export interface KindFacts {
-  /** The group and version we read; Calico kinds are read from {@link CALICO_CRD_V1} too. */
+interface Declaration {
+  /** Default: {@link CALICO_V3}. */
+  readonly apiVersion?: string;
+  readonly plural: string;
+  /** Names that bulrushctl accepts in addition to the CRD's short names. */
+  readonly aliases?: readonly string[];
+  readonly namespaced?: boolean;
+  /** The kind that drivers convert this one to. Default: it has its own list. */
+  readonly listedAs?: string;
+  /** Report unknown top-level fields, such as a misspelled `spec`. */
+  readonly strict?: boolean;
+  /** Default: a DNS subdomain. */
+  readonly name?: Check<string>;
+  readonly spec?: Schema;
+  /** Also gives the CRD a status subresource. */
+  readonly status?: Schema;
+  /** Further top-level fields. */
+  readonly fields?: Fields;
+  /** Checks of the whole resource. */
+  readonly checks?: readonly Check<never>[];
+  /** Set if Bulrush ships a CRD for the kind. */
+  readonly crd?: {
+    readonly description: string;
+    readonly shortNames: readonly string[];
+    readonly columns?: readonly ReturnType<typeof column>[];
+    /** Restricts a Calico kind to one of the two API groups. */
+    readonly only?: string;
+    /** The spec in {@link CALICO_CRD_V1}, if it differs. */
+    readonly legacySpec?: Schema;
+  };
+}
+
+/** A `kubectl get` column that shows a field of the spec. */
+function column(name: string, field: string, type: "string" | "integer" | "number" | "boolean" = "string") {
+  return { name, type, jsonPath: `.spec.${field}` };
+}
+
+const POLICY_COLUMNS = [column("Tier", "tier"), column("Order", "order", "number"), column("Selector", "selector")];
+const STAGED_ACTION = column("Action", "stagedAction");
+const CONTROLLER_STATUS = passThrough(object({}));
+
+/** Keeps only the names and `listedAs` in the table's type. */
+function declare<const T extends Record<string, Declaration>>(table: T) {
+  return table as { [Name in keyof T]: Declaration & Pick<T[Name], keyof T[Name] & "listedAs"> };
+}
+
+/** Keyed by kind. Kinds that are not Calico's have the prefix `Kubernetes`, because some names exist in both APIs. */
+const DECLARATIONS = declare({
+  BGPConfiguration: {
+    plural: "bgpconfigurations",
+    spec: bgpConfigurationSpec,
+    crd: {
+      description: "BGP settings of the cluster or of one node.",
+      shortNames: ["bgpconfig"],
+      columns: [column("AS", "asNumber"), column("Mesh", "nodeToNodeMeshEnabled", "boolean")],
+    },
+  },
+  BGPFilter: {
+    plural: "bgpfilters",
+    spec: passThrough(bgpFilterSpec),
+    crd: { description: "Filters the routes exchanged with a BGP peer.", shortNames: ["bgpf"] },
+  },
+  BGPPeer: {
+    plural: "bgppeers",
+    spec: bgpPeerSpec,
+    crd: {
+      description: "A BGP peer of the selected nodes.",
+      shortNames: ["bgpp"],
+      columns: [
+        column("Peer", "peerIP"),
+        column("AS", "asNumber"),
+        column("Node", "node"),
+        column("Nodes", "nodeSelector"),
+      ],
+    },
+  },
+  BlockAffinity: {
+    plural: "blockaffinities",
+    spec: required(blockAffinitySpec),
+    crd: {
+      description: "Assigns a block of addresses to a host.",
+      shortNames: ["baff"],
+      columns: [column("CIDR", "cidr"), column("Node", "node"), column("State", "state")],
+      legacySpec: required(legacyBlockAffinitySpec),
+    },
+  },
+  CalicoNodeStatus: {
+    plural: "caliconodestatuses",
+    spec: required(nodeStatusRequest),
+    status: passThrough(nodeStatusReport),
+    crd: {
+      description: "Requests a status report from a node.",
+      shortNames: ["cns"],
+      columns: [column("Node", "node"), column("Period", "updatePeriodSeconds", "integer")],
+    },
+  },
+  ClusterInformation: {
+    plural: "clusterinformations",
+    strict: true,
+    spec: clusterInformationSpec,
+    crd: {
+      description: "The version and type of the cluster, and whether its datastore is ready.",
+      shortNames: ["clusterinfo"],
+      columns: [
+        column("Version", "calicoVersion"),
+        column("Type", "clusterType"),
+        column("Ready", "datastoreReady", "boolean"),
+      ],
+    },
+  },
+  FelixConfiguration: {
+    plural: "felixconfigurations",
+    spec: felixConfigurationSpec,
+    checks: felixConfigurationChecks,
+    crd: {
+      description: "Agent settings for all nodes (default), one node (node.<name>) or selected nodes.",
+      shortNames: ["felixconfig"],
+      columns: [column("Nodes", "nodeSelector")],
+    },
+  },
+  GlobalNetworkPolicy: {
+    plural: "globalnetworkpolicies",
+    strict: true,
+    name: globalPolicyName,
+    spec: globalNetworkPolicySpec,
+    crd: {
+      description: "A policy for hosts and for workloads in any namespace.",
+      shortNames: ["gnp"],
+      columns: POLICY_COLUMNS,
+    },
+  },
+  GlobalNetworkSet: {
+    plural: "globalnetworksets",
+    aliases: ["globalnetset"],
+    strict: true,
+    spec: networkSetSpec,
+    checks: [noNamespaceLabel],
+    crd: { description: "Networks that policies select by label.", shortNames: ["gns"] },
+  },
+  HostEndpoint: {
+    plural: "hostendpoints",
+    strict: true,
+    spec: required(hostEndpointSpec),
+    crd: {
+      description: "A host interface that policies apply to.",
+      shortNames: ["hep"],
+      columns: [column("Node", "node"), column("Interface", "interfaceName"), column("Addresses", "expectedIPs")],
+    },
+  },
+  IPAMBlock: {
+    plural: "ipamblocks",
+    spec: required(ipamBlockSpec),
+    crd: {
+      description: "A block of addresses and their owners.",
+      shortNames: ["ipamb"],
+      columns: [column("CIDR", "cidr"), column("Affinity", "affinity")],
+    },
+  },
+  IPAMConfig: {
+    plural: "ipamconfigs",
+    spec: required(ipamConfigSpec),
+    crd: { description: "Settings for address assignment.", shortNames: ["ipamcfg"], only: CALICO_CRD_V1 },
+  },
+  IPAMConfiguration: {
+    plural: "ipamconfigurations",
+    listedAs: "IPAMConfig",
+    spec: required(ipamConfigSpec),
+    crd: { description: "Settings for address assignment.", shortNames: ["ipamcfg"], only: CALICO_V3 },
+  },
+  IPAMHandle: {
+    plural: "ipamhandles",
+    spec: required(ipamHandleSpec),
+    crd: { description: "The addresses assigned under one handle.", shortNames: ["ipamh"] },
+  },
+  IPPool: {
+    plural: "ippools",
+    strict: true,
+    spec: required(ipPoolSpec),
+    status: CONTROLLER_STATUS,
+    crd: {
+      description: "Addresses for workloads and tunnels.",
+      shortNames: ["pool"],
+      columns: [
+        column("CIDR", "cidr"),
+        column("IPIP", "ipipMode"),
+        column("VXLAN", "vxlanMode"),
+        column("NAT", "natOutgoing", "boolean"),
+        column("Disabled", "disabled", "boolean"),
+      ],
+    },
+  },
+  IPReservation: {
+    plural: "ipreservations",
+    spec: ipReservationSpec,
+    crd: { description: "Addresses that are never assigned automatically.", shortNames: ["ipres"] },
+  },
+  KubeControllersConfiguration: {
+    plural: "kubecontrollersconfigurations",
+    aliases: ["kubecontrollersconfig"],
+    spec: passThrough(controllersSpec),
+    status: passThrough(controllersStatus),
+    crd: { description: "Settings of Calico's controllers.", shortNames: ["kcconfig"] },
+  },
+  LiveMigration: { plural: "livemigrations", namespaced: true },
+  NetworkPolicy: {
+    plural: "networkpolicies",
+    aliases: ["np", "policy", "policies"],
+    namespaced: true,
+    strict: true,
+    name: namespacedPolicyName,
+    spec: networkPolicySpec,
+    crd: { description: "A policy for workloads in one namespace.", shortNames: ["cnetpol"], columns: POLICY_COLUMNS },
+  },
+  NetworkSet: {
+    plural: "networksets",
+    namespaced: true,
+    strict: true,
+    spec: networkSetSpec,
+    checks: [noNamespaceLabel],
+    crd: { description: "Networks that policies select by label.", shortNames: ["netset"] },
+  },
+  Node: { plural: "nodes", aliases: ["no"], spec: nodeSpec, status: nodeStatus },
+  Profile: { plural: "profiles", strict: true, spec: profileSpec },
+  StagedGlobalNetworkPolicy: {
+    plural: "stagedglobalnetworkpolicies",
+    strict: true,
+    name: globalPolicyName,
+    spec: stagedGlobalNetworkPolicySpec,
+    crd: {
+      description: "A GlobalNetworkPolicy that is evaluated but not enforced.",
+      shortNames: ["sgnp"],
+      columns: [STAGED_ACTION, ...POLICY_COLUMNS],
+    },
+  },
+  StagedKubernetesNetworkPolicy: {
+    plural: "stagedkubernetesnetworkpolicies",
+    namespaced: true,
+    strict: true,
+    spec: stagedKubernetesNetworkPolicySpec,
+    crd: {
+      description: "A Kubernetes NetworkPolicy that is evaluated but not enforced.",
+      shortNames: ["sknp"],
+      columns: [STAGED_ACTION],
+    },
+  },
+  StagedNetworkPolicy: {
+    plural: "stagednetworkpolicies",
+    namespaced: true,
+    strict: true,
+    name: namespacedPolicyName,
+    spec: stagedNetworkPolicySpec,
+    crd: {
+      description: "A NetworkPolicy that is evaluated but not enforced.",
+      shortNames: ["snp"],
+      columns: [STAGED_ACTION, ...POLICY_COLUMNS],
+    },
+  },
+  Tier: {
+    plural: "tiers",
+    strict: true,
+    name: tierName,
+    spec: tierSpec,
+    status: CONTROLLER_STATUS,
+    checks: builtInTierChecks,
+    crd: {
+      description: "An ordered group of policies.",
+      shortNames: [],
+      columns: [column("Order", "order", "number"), column("Default", "defaultAction")],
+    },
+  },
+  WorkloadEndpoint: {
+    plural: "workloadendpoints",
+    aliases: ["wep"],
+    namespaced: true,
+    spec: required(workloadEndpointSpec),
+  },
+  KubernetesNamespace: { plural: "namespaces", apiVersion: "v1", aliases: ["ns"], listedAs: "Profile", name: dnsLabel },
+  KubernetesNode: {
+    plural: "nodes",
+    apiVersion: "v1",
+    listedAs: "Node",
+    spec: kubernetesNodeSpec,
+    status: kubernetesNodeStatus,
+  },
+  KubernetesPod: {
+    plural: "pods",
+    apiVersion: "v1",
+    aliases: ["po"],
+    namespaced: true,
+    listedAs: "WorkloadEndpoint",
+    spec: podSpec,
+    status: podStatus,
+  },
+  KubernetesService: {
+    plural: "services",
+    apiVersion: "v1",
+    aliases: ["svc"],
+    namespaced: true,
+    name: serviceName,
+    spec: serviceSpec,
+    status: serviceStatus,
+  },
+  KubernetesServiceAccount: {
+    plural: "serviceaccounts",
+    apiVersion: "v1",
+    aliases: ["sa"],
+    namespaced: true,
+    listedAs: "Profile",
+  },
+  KubernetesNetworkPolicy: {
+    plural: "networkpolicies",
+    apiVersion: "networking.k8s.io/v1",
+    aliases: ["knp"],
+    namespaced: true,
+    strict: true,
+    spec: kubernetesNetworkPolicySpec,
+  },
+  KubernetesEndpointSlice: {
+    plural: "endpointslices",
+    apiVersion: "discovery.k8s.io/v1",
+    namespaced: true,
+    fields: endpointSliceFields,
+    checks: [addressesMatchType],
+  },
+  KubernetesClusterNetworkPolicy: {
+    plural: "clusternetworkpolicies",
+    apiVersion: "policy.networking.k8s.io/v1alpha2",
+    strict: true,
+    spec: required(clusterNetworkPolicySpec),
+    status: CONTROLLER_STATUS,
+    crd: {
+      description: "A cluster administrator's policy for pods in any namespace.",
+      shortNames: ["cnp"],
+      columns: [column("Tier", "tier"), column("Priority", "priority", "integer")],
+    },
+  },
+});
+
+type Declarations = typeof DECLARATIONS;
+
+/** The name of a list that drivers watch. */
+export type DatastoreKind = {
+  [Name in keyof Declarations]: Declarations[Name] extends { listedAs: infer List } ? List : Name;
+}[keyof Declarations];
+
+/** A kind's declaration with its defaults resolved. */
+export interface KindFacts extends Declaration {
   readonly apiVersion: string;
   readonly kind: string;
-  /** Lower case, as in a REST path. */
-  readonly plural: string;
   readonly namespaced: boolean;
+  readonly listedAs: DatastoreKind;
+  /** The schema of the whole resource. */
+  readonly schema: Schema;
 }
 
-type Row = readonly [kind: string, plural: string, scope?: "namespaced"];
-
-const CALICO: readonly Row[] = [
-  ["BGPConfiguration", "bgpconfigurations"],
-  ["BGPFilter", "bgpfilters"],
-  ["BGPPeer", "bgppeers"],
-  ["BlockAffinity", "blockaffinities"],
-  ["CalicoNodeStatus", "caliconodestatuses"],
-  ["ClusterInformation", "clusterinformations"],
-  ["FelixConfiguration", "felixconfigurations"],
-  ["GlobalNetworkPolicy", "globalnetworkpolicies"],
-  ["GlobalNetworkSet", "globalnetworksets"],
-  ["HostEndpoint", "hostendpoints"],
-  ["IPAMBlock", "ipamblocks"],
-  ["IPAMConfig", "ipamconfigs"],
-  ["IPAMConfiguration", "ipamconfigurations"],
-  ["IPAMHandle", "ipamhandles"],
-  ["IPPool", "ippools"],
-  ["IPReservation", "ipreservations"],
-  ["KubeControllersConfiguration", "kubecontrollersconfigurations"],
-  ["LiveMigration", "livemigrations", "namespaced"],
-  ["NetworkPolicy", "networkpolicies", "namespaced"],
-  ["NetworkSet", "networksets", "namespaced"],
-  ["Node", "nodes"],
-  ["Profile", "profiles"],
-  ["StagedGlobalNetworkPolicy", "stagedglobalnetworkpolicies"],
-  ["StagedKubernetesNetworkPolicy", "stagedkubernetesnetworkpolicies", "namespaced"],
-  ["StagedNetworkPolicy", "stagednetworkpolicies", "namespaced"],
-  ["Tier", "tiers"],
-  ["WorkloadEndpoint", "workloadendpoints", "namespaced"],
-];
-
-const KUBERNETES: Readonly<Record<string, readonly Row[]>> = {
-  v1: [
-    ["Namespace", "namespaces"],
-    ["Node", "nodes"],
-    ["Pod", "pods", "namespaced"],
-    ["Service", "services", "namespaced"],
-    ["ServiceAccount", "serviceaccounts", "namespaced"],
-  ],
-  "networking.k8s.io/v1": [["NetworkPolicy", "networkpolicies", "namespaced"]],
-  "discovery.k8s.io/v1": [["EndpointSlice", "endpointslices", "namespaced"]],
-  "policy.networking.k8s.io/v1alpha2": [["ClusterNetworkPolicy", "clusternetworkpolicies"]],
-};
-
-function factsOf(apiVersion: string, [kind, plural, scope]: Row): KindFacts {
-  return { apiVersion, kind, plural, namespaced: scope === "namespaced" };
+function resolve(key: string, declaration: Declaration): KindFacts {
+  const { apiVersion = CALICO_V3, namespaced = false, listedAs = key, name = dnsSubdomain } = declaration;
+  const { spec = object({}), status = CONTROLLER_STATUS, checks = [] } = declaration;
+  const fields = { ...commonFields(name, namespaced), spec, status, ...declaration.fields };
+  return {
+    ...declaration,
+    apiVersion,
+    kind: key.replace(/^Kubernetes/, ""),
+    namespaced,
+    listedAs: listedAs as DatastoreKind,
+    schema: (declaration.strict ? tolerantObject : object)(fields, ...(checks as Check<unknown>[])),
+  };
 }
 
-/** Every kind that we read, Calico's first. */
-export const KINDS: readonly KindFacts[] = [
-  ...CALICO.map((row) => factsOf(CALICO_V3, row)),
-  ...Object.entries(KUBERNETES).flatMap(([apiVersion, rows]) => rows.map((row) => factsOf(apiVersion, row))),
-];
+/** Every kind by its key in the registry. Each datastore, policy and v1 resource kind is such a key. */
+export const KIND_BY_KEY = Object.fromEntries(
+  Object.entries(DECLARATIONS).map(([key, declaration]) => [key, resolve(key, declaration)]),
+) as Readonly<Record<keyof Declarations, KindFacts>>;
 
-const BY_NAME: ReadonlyMap<string, KindFacts> = new Map([
-  ...KINDS.map((facts) => [`${facts.apiVersion} ${facts.kind}`, facts] as const),
-  ...CALICO.map((row) => [`${CALICO_CRD_V1} ${row[0]}`, factsOf(CALICO_V3, row)] as const),
-]);
+/** Every kind that Bulrush reads, Calico's first. */
+export const KINDS: readonly KindFacts[] = Object.values(KIND_BY_KEY);
 
-/** The facts of a kind, or undefined for one that we do not read. */
+export const DATASTORE_KINDS: readonly DatastoreKind[] = [...new Set(KINDS.map(({ listedAs }) => listedAs))];
+
+const BY_KIND = Map.groupBy(KINDS, ({ kind }) => kind);
+
+/** Looks up a kind as a manifest names it. Calico's kinds are found under both API groups. */
 export function kindFacts(apiVersion: string, kind: string): KindFacts | undefined {
-  return BY_NAME.get(`${apiVersion} ${kind}`);
+  const wanted = apiVersion === CALICO_CRD_V1 ? CALICO_V3 : apiVersion;
+  return BY_KIND.get(kind)?.find((facts) => facts.apiVersion === wanted);
 }
 
-const OUR_GROUPS: ReadonlySet<string> = new Set([
-  "projectcalico.org",
-  "crd.projectcalico.org",
-  "networking.k8s.io",
-  "discovery.k8s.io",
-  "policy.networking.k8s.io",
-]);
+function groupOf(apiVersion: string): string {
+  return apiVersion.slice(0, Math.max(0, apiVersion.indexOf("/")));
+}
 
-const KIND_NAMES: ReadonlySet<string> = new Set(KINDS.map(({ kind }) => kind));
-/** Kinds whose names others use for things of theirs. */
-const SHARED_NAMES: ReadonlySet<string> = new Set([
-  ...Object.values(KUBERNETES).flatMap((rows) => rows.map(([kind]) => kind)),
-  "NetworkPolicy",
+const OUR_GROUPS = new Set([CALICO_CRD_V1, ...KINDS.map(({ apiVersion }) => apiVersion)].map(groupOf).filter(Boolean));
+
+/** Kind names that other projects also use. */
+const SHARED_NAMES = new Set([
+  ...KINDS.filter(({ apiVersion }) => apiVersion !== CALICO_V3).map(({ kind }) => kind),
   "NetworkSet",
   "Tier",
   "Profile",
   "IPPool",
 ]);
 
-/**
- * True where a kind that we do not read is more likely a slip than somebody else's: a group with kinds of ours, or a
- * kind of ours under a group that is nearly one of them, or under none.
- */
+/** Whether an unknown kind is more likely a typo than another project's resource. */
 export function isLikelyOurs(apiVersion: string, kind: string): boolean {
-  const slash = apiVersion.indexOf("/");
-  const group = apiVersion.slice(0, Math.max(0, slash));
+  const group = groupOf(apiVersion);
   if (OUR_GROUPS.has(group)) return true;
-  if (!KIND_NAMES.has(kind)) return false;
-  return slash < 0 || !SHARED_NAMES.has(kind) || nearestName(group, OUR_GROUPS) !== undefined;
+  if (!BY_KIND.has(kind)) return false;
+  return group === "" || !SHARED_NAMES.has(kind) || nearestName(group, OUR_GROUPS) !== undefined;
 }

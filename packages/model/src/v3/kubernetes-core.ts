@@ -1,92 +1,129 @@
-import type { Resource } from "../v1/value.ts";
-import type { ResourceOf } from "./object.ts";
+/** The fields of Kubernetes' built-in kinds that Bulrush reads. */
+import { parseAddress } from "@bulrush/ip";
+import {
+  boolean,
+  constraint,
+  enforceable,
+  expect,
+  type Infer,
+  inspect,
+  integer,
+  intOrString,
+  list,
+  object,
+  type ObjectOf,
+  oneOf,
+  required,
+  string,
+} from "../schema/builders.ts";
+import {
+  address,
+  kubernetesProtocol,
+  matching,
+  net,
+  orEmpty,
+  portName,
+  portNumber,
+  v1Name,
+} from "../schema/formats.ts";
+import type { Resource, ResourceOf } from "./resource.ts";
 
-/** core/v1, as the shapes below, as far as they are read. */
-export interface ContainerPort {
-  readonly name?: string;
-  readonly containerPort?: number;
-  readonly hostPort?: number;
-  /** Default "TCP". */
-  readonly protocol?: string;
-}
+const container = object({
+  name: string(),
+  ports: list(
+    object({
+      name: string(orEmpty(v1Name), enforceable(orEmpty(portName))),
+      containerPort: required(portNumber),
+      hostPort: integer(0, 65_535),
+      protocol: kubernetesProtocol,
+    }),
+  ),
+});
+export type Container = Infer<typeof container>;
 
-/** What matters of it: ports that rules may name. */
-export interface Container {
-  readonly name?: string;
-  readonly ports?: readonly ContainerPort[];
-}
-
-/** core/v1, as are the kinds below, as far as they are read. What is absent has the API's default. */
-export interface PodSpec {
-  readonly nodeName?: string;
-  /** True: the pod has the host's addresses, and becomes no endpoint. */
-  readonly hostNetwork?: boolean;
-  readonly serviceAccountName?: string;
-  readonly containers?: readonly Container[];
-  readonly initContainers?: readonly Container[];
-}
-
-export interface PodStatus {
-  /** "Succeeded" and "Failed" mean that its addresses are free again. */
-  readonly phase?: string;
-  readonly podIP?: string;
-  /** At most one of each family; `podIP` is the first. Empty until the pod has its network. */
-  readonly podIPs?: readonly { readonly ip?: string }[];
-}
-
-export interface KubernetesNodeSpec {
-  readonly podCIDR?: string;
-  readonly podCIDRs?: readonly string[];
-}
-
-/** Addresses by type: "InternalIP", "ExternalIP", "Hostname". */
-export interface KubernetesNodeStatus {
-  readonly addresses?: readonly { readonly type?: string; readonly address?: string }[];
-}
-
-/** One port of a Service; the slices say where it leads. */
-export interface ServicePort {
-  readonly name?: string;
-  readonly protocol?: string;
-  readonly port?: number;
-  /** A number or the name of a container's port. Default: `port`. */
-  readonly targetPort?: number | string;
-  readonly nodePort?: number;
-}
-
-/** The addresses that a Service is reached by. What is behind them stands in its EndpointSlices. */
-export interface ServiceSpec {
-  readonly type?: string;
-  /** "None": headless. */
-  readonly clusterIP?: string;
-  readonly clusterIPs?: readonly string[];
-  readonly externalIPs?: readonly string[];
-  readonly loadBalancerIP?: string;
-  readonly externalTrafficPolicy?: string;
-  readonly internalTrafficPolicy?: string;
-  readonly ports?: readonly ServicePort[];
-  readonly selector?: Readonly<Record<string, string>>;
-}
-
-/** One endpoint of a Service; all its `addresses` are of the slice's `addressType`. */
-export interface EndpointSliceEndpoint {
-  readonly addresses?: readonly string[];
-  /** An absent condition counts as unknown, which readers take for ready. */
-  readonly conditions?: { readonly ready?: boolean; readonly serving?: boolean; readonly terminating?: boolean };
-  readonly nodeName?: string;
-}
-
-/** discovery.k8s.io/v1: its fields stand beside the metadata. */
-export interface EndpointSliceResource extends Resource {
-  /** Of all its endpoints. */
-  readonly addressType?: "IPv4" | "IPv6" | "FQDN";
-  readonly endpoints?: readonly EndpointSliceEndpoint[];
-  /** Of all its endpoints; numbers of the pods' own ports. */
-  readonly ports?: readonly { readonly name?: string; readonly protocol?: string; readonly port?: number }[];
-}
-
+export const podSpec = object({
+  nodeName: string(),
+  /** A pod on the host's network has no endpoint. */
+  hostNetwork: boolean,
+  serviceAccountName: string(),
+  containers: list(container),
+  initContainers: list(container),
+});
+export const podStatus = object({
+  /** In "Succeeded" and "Failed", the pod's addresses may already be reused. */
+  phase: string(),
+  podIP: string(orEmpty(address)),
+  podIPs: list(object({ ip: required(string(address)) })),
+});
+export type PodSpec = Infer<typeof podSpec>;
+export type PodStatus = Infer<typeof podStatus>;
 export type PodResource = ResourceOf<PodSpec, PodStatus>;
-export type NamespaceResource = Resource;
-export type ServiceAccountResource = Resource;
+
+const nodeAddress = object(
+  { type: string(), address: string() },
+  constraint({
+    message: "Expected an IP address",
+    field: "address",
+    violated: (entry) =>
+      (entry.type === "InternalIP" || entry.type === "ExternalIP") && !address.test(entry.address ?? ""),
+  }),
+);
+
+export const kubernetesNodeSpec = object({ podCIDR: string(orEmpty(net)), podCIDRs: list(string(net)) });
+export const kubernetesNodeStatus = object({ addresses: list(nodeAddress) });
+export type KubernetesNodeSpec = Infer<typeof kubernetesNodeSpec>;
+export type KubernetesNodeStatus = Infer<typeof kubernetesNodeStatus>;
 export type KubernetesNodeResource = ResourceOf<KubernetesNodeSpec, KubernetesNodeStatus>;
-export type ServiceResource = ResourceOf<ServiceSpec>;
+
+/** RFC 1035. */
+export const serviceName = matching(
+  "a name of at most 63 lower-case letters, digits and -, beginning with a letter",
+  /^[a-z](?:[-a-z0-9]*[a-z0-9])?$/,
+  63,
+);
+
+const servicePort = object({
+  name: string(),
+  protocol: kubernetesProtocol,
+  port: required(portNumber),
+  targetPort: intOrString(),
+  nodePort: integer(0, 65_535),
+});
+export type ServicePort = Infer<typeof servicePort>;
+
+/** "None" marks a headless Service. */
+const serviceAddresses = list(
+  string(orEmpty(expect("an IP address", (text) => text === "None" || address.test(text)))),
+);
+
+export const serviceSpec = object({
+  type: string(),
+  clusterIP: string(),
+  clusterIPs: serviceAddresses,
+  externalIPs: serviceAddresses,
+  loadBalancerIP: string(),
+  ports: list(servicePort),
+});
+export const serviceStatus = object({
+  loadBalancer: object({ ingress: list(object({ ip: string(orEmpty(address)) })) }),
+});
+export type ServiceResource = ResourceOf<Infer<typeof serviceSpec>, Infer<typeof serviceStatus>>;
+
+/** An EndpointSlice has no spec; these fields are at the top level. */
+export const endpointSliceFields = {
+  addressType: required(oneOf("IPv4", "IPv6", "FQDN")),
+  endpoints: list(object({ addresses: list(string()) })),
+  ports: list(object({ name: string(), protocol: kubernetesProtocol, port: portNumber })),
+};
+export type EndpointSliceResource = Resource & Partial<ObjectOf<typeof endpointSliceFields>>;
+
+export const addressesMatchType = inspect<EndpointSliceResource>(({ addressType, endpoints }, report) => {
+  if (addressType === "FQDN") return;
+  const family = addressType === "IPv4" ? 4 : 6;
+  for (const [endpoint, { addresses }] of endpoints?.entries() ?? []) {
+    for (const [index, text] of addresses?.entries() ?? []) {
+      if (parseAddress(text)?.family !== family)
+        report(`Expected an ${addressType} address`, "endpoints", endpoint, "addresses", index);
+    }
+  }
+});

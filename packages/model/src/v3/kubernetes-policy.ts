@@ -1,114 +1,190 @@
-import type { ResourceOf, StringMap } from "./object.ts";
+/** NetworkPolicy of networking.k8s.io and ClusterNetworkPolicy of policy.networking.k8s.io. */
+import { containsCidr, parseCidr } from "@bulrush/ip";
+import {
+  constraint,
+  describe,
+  enforceable,
+  expect,
+  type Fields,
+  type Infer,
+  inspect,
+  integer,
+  intOrString,
+  list,
+  maxItems,
+  object,
+  oneOf,
+  record,
+  refine,
+  required,
+  strictObject,
+  string,
+  unique,
+} from "../schema/builders.ts";
+import {
+  cidr,
+  exactlyOne,
+  kubernetesProtocol,
+  labelKey,
+  labelValue,
+  maxLength,
+  net,
+  portName,
+  portNumber,
+} from "../schema/formats.ts";
+import { parsePort } from "../v1/protocol.ts";
+import { isPresent } from "./json-object.ts";
+import { emptyOnDelete, stagedAction } from "./policy.ts";
 
-/** `values` are for In and NotIn alone. NotIn holds too where the label is missing. */
-export interface LabelSelectorRequirement {
-  readonly key: string;
-  readonly operator: "In" | "NotIn" | "Exists" | "DoesNotExist";
-  readonly values?: readonly string[];
+const requirement = strictObject(
+  {
+    key: required(string(labelKey)),
+    operator: required(oneOf("In", "NotIn", "Exists", "DoesNotExist")),
+    values: list(string(labelValue)),
+  },
+  inspect(({ operator, values }, report) => {
+    const takesValues = operator === "In" || operator === "NotIn";
+    if (takesValues !== Boolean(values?.length))
+      report(takesValues ? "Needs a value" : "Must be empty for this operator", "values");
+  }),
+);
+
+const labelSelector = strictObject({
+  matchLabels: record(string(labelValue), string(labelKey)),
+  matchExpressions: list(requirement),
+});
+/** An empty selector matches everything. The meaning of an absent one depends on the field. */
+export type LabelSelector = Infer<typeof labelSelector>;
+
+const policyPort = strictObject(
+  {
+    protocol: describe("Default: TCP.", kubernetesProtocol),
+    /** Absent means all ports. */
+    port: intOrString(
+      expect("a port from 1 to 65535 or a port name", (port) =>
+        typeof port === "string" ? portName.test(port) : parsePort(port) !== undefined,
+      ),
+    ),
+    endPort: portNumber,
+  },
+  constraint({
+    message: "endPort needs a numeric port that does not exceed it",
+    field: "endPort",
+    violated: ({ port, endPort }) => isPresent(endPort) && (typeof port !== "number" || port > endPort),
+  }),
+);
+export type KubernetesPolicyPort = Infer<typeof policyPort>;
+
+const ipBlock = strictObject(
+  { cidr: required(string(cidr)), except: list(string(cidr)) },
+  inspect((block, report) => {
+    const outer = parseCidr(block.cidr);
+    for (const [index, text] of block.except?.entries() ?? []) {
+      const inner = parseCidr(text);
+      if (outer && inner && !(containsCidr(outer, inner) && inner.prefixLength > outer.prefixLength))
+        report(`Expected a part of ${block.cidr}, found "${text}"`, "except", index);
+    }
+  }),
+);
+
+const policyPeer = strictObject(
+  { podSelector: labelSelector, namespaceSelector: labelSelector, ipBlock },
+  constraint({
+    message: "A peer is either an ipBlock or selectors",
+    violated: (peer) => isPresent(peer.podSelector ?? peer.namespaceSelector) === isPresent(peer.ipBlock),
+  }),
+);
+/** Without a `namespaceSelector`, `podSelector` applies in the policy's own namespace. */
+export type KubernetesPolicyPeer = Infer<typeof policyPeer>;
+
+const policyFields = {
+  podSelector: labelSelector,
+  policyTypes: describe(
+    "Default: Ingress, and also Egress if there are egress rules.",
+    list(oneOf("Ingress", "Egress")),
+  ),
+  ingress: list(strictObject({ from: list(policyPeer), ports: list(policyPort) })),
+  egress: list(strictObject({ to: list(policyPeer), ports: list(policyPort) })),
+};
+
+export const kubernetesNetworkPolicySpec = strictObject(policyFields);
+export type KubernetesNetworkPolicySpec = Infer<typeof kubernetesNetworkPolicySpec>;
+
+export const stagedKubernetesNetworkPolicySpec = strictObject(
+  { ...policyFields, policyTypes: refine(policyFields.policyTypes, enforceable(unique)), stagedAction },
+  emptyOnDelete(policyFields),
+);
+
+const portRange = strictObject(
+  { start: required(portNumber), end: required(portNumber) },
+  constraint({
+    message: "start is above end",
+    violated: ({ start, end }) => start > end,
+    cel: "self.start <= self.end",
+  }),
+);
+
+const transport = strictObject({
+  destinationPort: strictObject(
+    { number: portNumber, range: portRange },
+    exactlyOne("expected either number or range", "has(self.number) != has(self.range)"),
+  ),
+});
+
+const clusterProtocol = strictObject(
+  { tcp: transport, udp: transport, sctp: transport, destinationNamedPort: string(portName) },
+  exactlyOne("Needs exactly one of tcp, udp, sctp, destinationNamedPort"),
+);
+export type ClusterPolicyProtocol = Infer<typeof clusterProtocol>;
+
+const workloads = {
+  namespaces: labelSelector,
+  pods: strictObject({ namespaceSelector: labelSelector, podSelector: labelSelector }),
+};
+
+const subject = strictObject(
+  workloads,
+  exactlyOne("expected either namespaces or pods", "has(self.namespaces) != has(self.pods)"),
+);
+export type ClusterPolicySubject = Infer<typeof subject>;
+
+/** An empty list would be no condition at all. */
+const hasEntries = expect<readonly unknown[]>("at least one entry", (items) => items.length > 0, { minItems: 1 });
+
+/** Other kinds of peer, such as `nodes` and `domainNames`, cannot be enforced and therefore block their rule. */
+function clusterPeer<F extends Fields>(kinds: F) {
+  const supported = inspect<object>((peer, report) => {
+    for (const kind of Object.keys(peer))
+      if (!Object.hasOwn(kinds, kind)) report(`Peers of kind "${kind}" are not supported`, kind);
+  });
+  return object(kinds, supported, exactlyOne("Needs exactly one kind of peer"));
 }
 
-/** An absent selector and an empty one mean different things; see each field. */
-export interface LabelSelector {
-  readonly matchLabels?: StringMap;
-  readonly matchExpressions?: readonly LabelSelectorRequirement[];
-}
+const egressPeer = clusterPeer({
+  ...workloads,
+  networks: list(string(net, enforceable(cidr)), hasEntries, maxItems(100)),
+});
+export type ClusterPolicyPeer = Infer<typeof egressPeer>;
 
-/** networking.k8s.io/v1 */
-export interface KubernetesPolicyPort {
-  /** Default "TCP". */
-  readonly protocol?: string;
-  /** A number or the name of a container's port. Absent: all ports of the protocol. */
-  readonly port?: number | string;
-  /** Last of a range that begins at a numeric `port`. */
-  readonly endPort?: number;
-}
+const clusterRuleFields = {
+  name: string(maxLength(100)),
+  action: required(oneOf("Accept", "Deny", "Pass")),
+  protocols: list(clusterProtocol, maxItems(100)),
+};
+const ingressRule = strictObject({
+  ...clusterRuleFields,
+  from: required(list(clusterPeer(workloads), hasEntries, maxItems(100))),
+});
+const egressRule = strictObject({ ...clusterRuleFields, to: required(list(egressPeer, hasEntries, maxItems(100))) });
+/** A rule of either direction. */
+export type ClusterPolicyRule = Partial<Infer<typeof ingressRule> & Infer<typeof egressRule>>;
 
-/** `ipBlock` stands alone; both selectors together pick those pods in those namespaces. */
-export interface KubernetesPolicyPeer {
-  /** Alone: in the policy's own namespace. */
-  readonly podSelector?: LabelSelector;
-  /** Empty: every namespace. Alone: all their pods. */
-  readonly namespaceSelector?: LabelSelector;
-  /** `except` are networks inside `cidr` that do not match. */
-  readonly ipBlock?: { readonly cidr?: string; readonly except?: readonly string[] };
-}
-
-/** No peers: all of them; no ports: all of them. */
-export interface KubernetesIngressRule {
-  readonly from?: readonly KubernetesPolicyPeer[];
-  readonly ports?: readonly KubernetesPolicyPort[];
-}
-
-/** No peers: all of them; no ports: all of them. */
-export interface KubernetesEgressRule {
-  readonly to?: readonly KubernetesPolicyPeer[];
-  readonly ports?: readonly KubernetesPolicyPort[];
-}
-
-/** networking.k8s.io/v1. What no rule allows is denied, in the directions of `policyTypes`. */
-export interface KubernetesNetworkPolicySpec {
-  /** Empty: every pod of the namespace. */
-  readonly podSelector?: LabelSelector;
-  /** Default: ingress, and egress if there are egress rules. */
-  readonly policyTypes?: readonly ("Ingress" | "Egress")[];
-  readonly ingress?: readonly KubernetesIngressRule[];
-  readonly egress?: readonly KubernetesEgressRule[];
-}
-
-/** policy.networking.k8s.io/v1alpha2 */
-export interface ClusterPolicyPodPeer {
-  readonly namespaceSelector?: LabelSelector;
-  readonly podSelector?: LabelSelector;
-}
-
-/** Exactly one field is set; an empty selector picks everything. */
-export interface ClusterPolicySubject {
-  readonly namespaces?: LabelSelector;
-  /** Both selectors must hold. */
-  readonly pods?: ClusterPolicyPodPeer;
-}
-
-/** Exactly one field is set; a field that is not among these is a kind of peer that we do not know. */
-export interface ClusterPolicyPeer {
-  readonly namespaces?: LabelSelector;
-  readonly pods?: ClusterPolicyPodPeer;
-  readonly networks?: readonly string[];
-}
-
-/** Exactly one field is set; a range is inclusive. */
-export interface ClusterPolicyPortMatch {
-  readonly number?: number;
-  readonly range?: { readonly start?: number; readonly end?: number };
-}
-
-/** Exactly one field is set. */
-export interface ClusterPolicyProtocol {
-  readonly tcp?: { readonly destinationPort?: ClusterPolicyPortMatch };
-  readonly udp?: { readonly destinationPort?: ClusterPolicyPortMatch };
-  readonly sctp?: { readonly destinationPort?: ClusterPolicyPortMatch };
-  readonly destinationNamedPort?: string;
-}
-
-/** An ingress rule has `from`, an egress rule `to`. No protocols: all of them. */
-export interface ClusterPolicyRule {
-  readonly name?: string;
-  /** "Pass": on to what comes after this tier. */
-  readonly action?: "Accept" | "Deny" | "Pass";
-  /** Any of them; of `to` too. */
-  readonly from?: readonly ClusterPolicyPeer[];
-  readonly to?: readonly ClusterPolicyPeer[];
-  readonly protocols?: readonly ClusterPolicyProtocol[];
-}
-
-/** A policy of the cluster's administrators; rules in order, the first that matches decides. */
-export interface ClusterNetworkPolicySpec {
-  readonly tier?: "Admin" | "Baseline";
-  /** 0 to 1,000; lower first. */
-  readonly priority?: number;
-  readonly subject?: ClusterPolicySubject;
-  readonly ingress?: readonly ClusterPolicyRule[];
-  readonly egress?: readonly ClusterPolicyRule[];
-}
-
-export type KubernetesNetworkPolicyResource = ResourceOf<KubernetesNetworkPolicySpec>;
-export type ClusterNetworkPolicyResource = ResourceOf<ClusterNetworkPolicySpec>;
+export const clusterNetworkPolicySpec = strictObject({
+  tier: required(oneOf("Admin", "Baseline")),
+  /** Lower first. */
+  priority: required(integer(0, 1000)),
+  subject: required(subject),
+  ingress: list(ingressRule, maxItems(100)),
+  egress: list(egressRule, maxItems(100)),
+});
+export type ClusterNetworkPolicySpec = Infer<typeof clusterNetworkPolicySpec>;

@@ -1,40 +1,63 @@
-import type { ResourceOf } from "./object.ts";
+import {
+  constraint,
+  expect,
+  expected,
+  type Infer,
+  intOrString,
+  list,
+  object,
+  required,
+  string,
+} from "../schema/builders.ts";
+import { addressOf, macAddress, net, netOf, nonEmpty, orEmpty, wireguardKey } from "../schema/formats.ts";
+import { parseAsNumber } from "../v1/node-facts.ts";
+import { isPresent } from "./json-object.ts";
+import type { ResourceOf } from "./resource.ts";
 
-/** Addresses as CIDR text, whose length is that of the node's subnet. */
-export interface NodeBgpSpec {
-  readonly asNumber?: number | string;
-  readonly ipv4Address?: string;
-  readonly ipv6Address?: string;
-  readonly ipv4IPIPTunnelAddr?: string;
-  readonly routeReflectorClusterID?: string;
-}
+const ipv4 = string(orEmpty(addressOf(4)));
+const ipv6 = string(orEmpty(addressOf(6)));
 
-/** An address of the node, with or without a length. */
-export interface NodeAddressSpec {
-  readonly address: string;
-  readonly type?: "CalicoNodeIP" | "InternalIP" | "ExternalIP";
-}
+const bgp = object(
+  {
+    asNumber: intOrString(expect("an AS number", (value) => value === "" || parseAsNumber(value) !== undefined)),
+    /** The prefix length is that of the node's subnet. */
+    ipv4Address: string(orEmpty(netOf(4))),
+    ipv6Address: string(orEmpty(netOf(6))),
+    ipv4IPIPTunnelAddr: ipv4,
+    routeReflectorClusterID: ipv4,
+  },
+  constraint({
+    message: "Expected at least one field",
+    violated: (fields) => Object.values(fields).every((value) => !isPresent(value) || value === ""),
+  }),
+);
+export type NodeBgpSpec = Infer<typeof bgp>;
 
-/** Tunnel addresses are written by whoever allocates them. */
-export interface NodeSpec {
-  readonly bgp?: NodeBgpSpec;
-  /** The host's own interfaces, as its agent has found them. */
-  readonly interfaces?: readonly { readonly name: string; readonly addresses?: readonly string[] }[];
-  readonly orchRefs?: readonly { readonly nodeName?: string; readonly orchestrator: string }[];
-  readonly ipv4VXLANTunnelAddr?: string;
-  readonly vxlanTunnelMACAddr?: string;
-  readonly ipv6VXLANTunnelAddr?: string;
-  readonly vxlanTunnelMACAddrV6?: string;
-  readonly wireguard?: { readonly interfaceIPv4Address?: string; readonly interfaceIPv6Address?: string };
-  readonly addresses?: readonly NodeAddressSpec[];
-}
+const nodeAddress = object({
+  address: required(string(nonEmpty)),
+  /** "CalicoNodeIP", "InternalIP" or "ExternalIP". */
+  type: string(),
+});
+export type NodeAddressSpec = Infer<typeof nodeAddress>;
 
-/** Keys are base64 of 32 bytes; `podCIDRs` are those of the Kubernetes Node. */
-export interface NodeStatus {
-  readonly wireguardPublicKey?: string;
-  readonly wireguardPublicKeyV6?: string;
-  readonly podCIDRs?: readonly string[];
-}
+export const nodeSpec = object({
+  bgp,
+  interfaces: list(object({ name: expected(string()), addresses: list(string()) })),
+  orchRefs: list(object({ nodeName: string(), orchestrator: expected(string()) })),
+  ipv4VXLANTunnelAddr: ipv4,
+  vxlanTunnelMACAddr: string(orEmpty(macAddress)),
+  ipv6VXLANTunnelAddr: ipv6,
+  vxlanTunnelMACAddrV6: string(orEmpty(macAddress)),
+  wireguard: object({ interfaceIPv4Address: ipv4, interfaceIPv6Address: ipv6 }),
+  addresses: list(nodeAddress),
+});
+export type NodeSpec = Infer<typeof nodeSpec>;
 
-/** The v3 Node, also what a Kubernetes Node becomes. */
-export type NodeResource = ResourceOf<NodeSpec, NodeStatus>;
+export const nodeStatus = object({
+  wireguardPublicKey: string(orEmpty(wireguardKey)),
+  wireguardPublicKeyV6: string(orEmpty(wireguardKey)),
+  podCIDRs: list(string(net)),
+});
+
+/** Calico's Node. A Kubernetes Node is converted to this form. */
+export type NodeResource = ResourceOf<NodeSpec, Infer<typeof nodeStatus>>;

@@ -1,5 +1,9 @@
 import type { JsonObject } from "./json-object.ts";
-import type { TierSpec } from "./policy.ts";
+
+interface TierDefaults {
+  readonly order: number;
+  readonly defaultAction: "Deny" | "Pass";
+}
 
 function isFilled(value: unknown): boolean {
   return Array.isArray(value) ? value.length > 0 : value !== undefined && value !== null;
@@ -19,15 +23,15 @@ export function kubernetesPolicyTypes(spec: JsonObject): { policyTypes?: readonl
 }
 
 /** The tiers that exist even where no object says so. */
-export const BUILT_IN_TIERS: Readonly<Record<string, Required<TierSpec>>> = {
+export const BUILT_IN_TIERS: Readonly<Record<string, TierDefaults>> = {
   "kube-admin": { order: 1000, defaultAction: "Pass" },
   default: { order: 1_000_000, defaultAction: "Deny" },
   "kube-baseline": { order: 10_000_000, defaultAction: "Pass" },
 };
 
 /** What a Tier of this name has where it does not say. */
-export function tierDefaults(name: string): Required<TierSpec> {
+export function tierDefaults(name: string): TierDefaults {
   return Object.hasOwn(BUILT_IN_TIERS, name)
-    ? (BUILT_IN_TIERS[name] as Required<TierSpec>)
+    ? (BUILT_IN_TIERS[name] as TierDefaults)
     : { order: 1_000_000, defaultAction: "Deny" };
 }

@@ -1,75 +1,220 @@
-import type { ResourceOf } from "./object.ts";
-import type { KubernetesNetworkPolicySpec } from "./kubernetes-policy.ts";
-import type { RuleSpec } from "./rule.ts";
+/** Calico policies, tiers, profiles and network sets. */
+import {
+  among,
+  boolean,
+  type Check,
+  constraint,
+  describe,
+  enforceable,
+  type Fields,
+  type Infer,
+  inspect,
+  list,
+  number,
+  oneOf,
+  openApi,
+  record,
+  refine,
+  type Schema,
+  strictObject,
+  string,
+  unique,
+} from "../schema/builders.ts";
+import {
+  dnsLabel,
+  dnsSubdomain,
+  LABEL,
+  labelKey,
+  labelValue,
+  matching,
+  net,
+  orEmpty,
+  selector,
+  SUBDOMAIN,
+  v1Name,
+} from "../schema/formats.ts";
+import { NAME_LABEL, NAMESPACE_LABEL, NAMESPACE_LABEL_PREFIX, SERVICE_ACCOUNT_LABEL_PREFIX } from "../v1/well-known.ts";
+import { isObject, isPresent, type JsonObject } from "./json-object.ts";
+import { BUILT_IN_TIERS } from "./policy-defaults.ts";
+import type { Resource, ResourceOf, StringMap } from "./resource.ts";
+import { keyword, ruleFieldsFor } from "./rule.ts";
 
-/** Directions, as the endpoint sees them. */
-export type PolicyType = "Ingress" | "Egress";
-/**
- * What enforcing it would do: "Set" (default) or "Delete" the policy of its name. "Learn" and "Ignore" are kept as
- * written.
- */
-export type StagedAction = "Set" | "Delete" | "Learn" | "Ignore";
+const POLICY_NAME = `(?:${LABEL}\\.)?${LABEL}`;
 
-/** Rules in order of evaluation, the first that decides wins. */
-export interface NetworkPolicySpec {
-  /** "" and absent mean `default`. */
-  readonly tier?: string;
-  /** Lower first; absent sorts last. */
-  readonly order?: number;
-  /** Whom it is for. Default: all endpoints (of its namespace). */
-  readonly selector?: string;
-  readonly serviceAccountSelector?: string;
-  /** Default: egress alone where there are egress rules only, both where there are both, else ingress. */
-  readonly types?: readonly PolicyType[];
-  readonly ingress?: readonly RuleSpec[];
-  readonly egress?: readonly RuleSpec[];
-  /** "AssumeNeededOnEveryNode". */
-  readonly performanceHints?: readonly string[];
+/** @param alternatives Further accepted patterns, each followed by `|`. */
+function policyName(alternatives = ""): Check<string> {
+  const regex = new RegExp(`^(?:${alternatives}${POLICY_NAME})$`);
+  return {
+    ...matching("a name of lower-case letters, digits and -, with at most one dot", regex, 253),
+    // Calico may store a policy of the default tier with a "default." prefix.
+    openApi: { pattern: `^(?:${alternatives}(?:default\\.)?${POLICY_NAME})$` },
+  };
 }
 
-/** Of a cluster-wide policy, which may also be for host endpoints. */
-export interface GlobalNetworkPolicySpec extends NetworkPolicySpec {
-  /** Only workloads in namespaces with these labels. Default: no such condition. */
-  readonly namespaceSelector?: string;
-  /** At most one of this and `preDNAT`; either needs `applyOnForward`. Default false. */
-  readonly doNotTrack?: boolean;
-  /** Ingress rules only. */
-  readonly preDNAT?: boolean;
-  /** Also for what the host forwards. Default false. */
-  readonly applyOnForward?: boolean;
+export const globalPolicyName = policyName();
+/** Also accepts the names of policies copied from Kubernetes or OpenStack. */
+export const namespacedPolicyName = policyName(`(?:knp|ossg)\\.default\\.${SUBDOMAIN}|`);
+
+const policyType = keyword("Ingress", "Egress");
+export type PolicyType = Infer<typeof policyType>;
+
+const sharedFields = {
+  tier: describe(
+    "The tier that contains the policy.",
+    string(orEmpty(v1Name), enforceable(orEmpty(dnsLabel)), openApi({ default: "default" })),
+  ),
+  order: describe("Position in the tier, lowest first. A policy without an order comes last.", number),
+  selector: describe("The endpoints that the policy applies to. Default: all in its scope.", selector),
+  serviceAccountSelector: describe("Selects endpoints by the labels of their service account.", selector),
+  types: describe(
+    "Directions that the policy applies to. Default: those that have rules, or Ingress.",
+    list(policyType, enforceable(unique)),
+  ),
+  performanceHints: list(string(matching('"AssumeNeededOnEveryNode"', /^AssumeNeededOnEveryNode$/)), unique),
+};
+
+const namespacedFields = { ...sharedFields, ...ruleFieldsFor("namespaced") };
+
+const globalFields = {
+  ...sharedFields,
+  ...ruleFieldsFor("global"),
+  namespaceSelector: describe("Selects workloads by the labels of their namespace.", selector),
+  doNotTrack: describe("Apply before connection tracking, on host endpoints.", boolean),
+  preDNAT: describe("Apply before destination NAT, on host endpoints.", boolean),
+  applyOnForward: describe("Also apply to traffic that the host forwards.", boolean),
+};
+
+const globalSpec = strictObject(globalFields);
+export type GlobalNetworkPolicySpec = Infer<typeof globalSpec>;
+
+const hostFlagChecks: Check<GlobalNetworkPolicySpec>[] = [
+  constraint({
+    message: "preDNAT and doNotTrack exclude each other",
+    field: "preDNAT",
+    violated: (spec) => spec.preDNAT === true && spec.doNotTrack === true,
+    cel: "!(has(self.preDNAT) && self.preDNAT && has(self.doNotTrack) && self.doNotTrack)",
+  }),
+  enforceable(
+    constraint({
+      message: "preDNAT and doNotTrack need applyOnForward",
+      field: "applyOnForward",
+      violated: (spec) => (spec.preDNAT === true || spec.doNotTrack === true) && !spec.applyOnForward,
+      cel: "!((has(self.preDNAT) && self.preDNAT) || (has(self.doNotTrack) && self.doNotTrack)) || (has(self.applyOnForward) && self.applyOnForward)",
+    }),
+  ),
+  enforceable(
+    constraint({
+      message: "a preDNAT policy has no egress rules",
+      violated: ({ preDNAT, egress, types }) =>
+        preDNAT === true && [
+          ...(egress?.length ? [["egress"]] : []),
+          ...(types?.some((type) => type.toLowerCase() === "egress") ? [["types"]] : []),
+        ],
+      cel: "!(has(self.preDNAT) && self.preDNAT) || ((!has(self.egress) || size(self.egress) == 0) && (!has(self.types) || !('Egress' in self.types)))",
+    }),
+  ),
+];
+
+/** The effect of enforcing a staged policy. Default: Set. */
+export const stagedAction = oneOf("Set", "Delete", "Learn", "Ignore", "");
+export type StagedAction = Infer<typeof stagedAction>;
+export type StagedFields = { readonly stagedAction?: StagedAction };
+
+/** Defaulting fills these in, so they may accompany `stagedAction: Delete`. */
+const ALLOWED_WITH_DELETE = new Set(["tier", "types", "policyTypes"]);
+const CEL_ZERO: StringMap = { string: "''", boolean: "false", number: "0.0" };
+
+function isZero(value: unknown): boolean {
+  if (Array.isArray(value)) return value.length === 0;
+  return isObject(value) ? Object.values(value).every(isZero) : !value;
 }
 
-/** What a staged policy has beside the fields of its kind. */
-export interface StagedFields {
-  readonly stagedAction?: StagedAction;
+function celIsZero(field: string, { type }: Schema): string {
+  if (type === "array") return `size(${field}) == 0`;
+  if (type === "object") return `!(has(${field}.matchLabels) || has(${field}.matchExpressions))`;
+  return `${field} == ${CEL_ZERO[type]}`;
 }
 
-/** `order`: lower first, absent sorts last. `defaultAction`: "Deny" by default. */
-export interface TierSpec {
-  readonly order?: number;
-  readonly defaultAction?: "Deny" | "Pass";
+/** Requires a staged deletion to leave `fields` empty. */
+export function emptyOnDelete(fields: Fields): Check<JsonObject> {
+  const content = Object.entries(fields).filter(([name]) => !ALLOWED_WITH_DELETE.has(name));
+  const terms = content.map(([name, schema]) => `(!has(self.${name}) || ${celIsZero(`self.${name}`, schema)})`);
+  return enforceable(
+    constraint({
+      message: "a staged policy that deletes has no other fields",
+      violated: (spec) =>
+        spec["stagedAction"] === "Delete" && content.filter(([name]) => !isZero(spec[name])).map(([name]) => [name]),
+      cel: `!has(self.stagedAction) || self.stagedAction != 'Delete' || (${terms.join(" && ")})`,
+    }),
+  );
 }
 
-/** Rules of endpoints that no policy has decided for. */
-export interface ProfileSpec {
-  readonly ingress?: readonly RuleSpec[];
-  readonly egress?: readonly RuleSpec[];
-  /** Endpoints of the profile inherit these; their own labels win. */
-  readonly labelsToApply?: Readonly<Record<string, string>>;
-}
-
-/** Networks that selectors find by the labels of the set. */
-export interface NetworkSetSpec {
-  /** CIDR text or addresses, of both families. */
-  readonly nets?: readonly string[];
-}
-
+export const networkPolicySpec = strictObject(namespacedFields);
+export const globalNetworkPolicySpec = refine(globalSpec, ...hostFlagChecks);
+export const stagedNetworkPolicySpec = strictObject(
+  { ...namespacedFields, stagedAction },
+  emptyOnDelete(namespacedFields),
+);
+export const stagedGlobalNetworkPolicySpec = strictObject(
+  { ...globalFields, stagedAction },
+  ...hostFlagChecks,
+  emptyOnDelete(globalFields),
+);
+export type NetworkPolicySpec = Infer<typeof networkPolicySpec>;
 export type NetworkPolicyResource = ResourceOf<NetworkPolicySpec>;
 export type GlobalNetworkPolicyResource = ResourceOf<GlobalNetworkPolicySpec>;
-export type StagedNetworkPolicyResource = ResourceOf<NetworkPolicySpec & StagedFields>;
-export type StagedGlobalNetworkPolicyResource = ResourceOf<GlobalNetworkPolicySpec & StagedFields>;
-export type StagedKubernetesNetworkPolicyResource = ResourceOf<KubernetesNetworkPolicySpec & StagedFields>;
-export type TierResource = ResourceOf<TierSpec>;
+
+export const tierName: Check<string> = { ...dnsLabel, openApi: { pattern: `^${LABEL}$`, maxLength: 63 } };
+
+export const tierSpec = strictObject({
+  order: describe("Position among the tiers, lowest first. Default: 1,000,000.", number),
+  defaultAction: describe(
+    "Applies when a policy of the tier selects the endpoint and no rule decides. Default: Deny.",
+    // Calico treats every action other than Pass as Deny.
+    refine(oneOf("Deny", "Pass", "Allow", "Log"), enforceable(among("Deny", "Pass"))),
+  ),
+});
+export type TierSpec = Infer<typeof tierSpec>;
+
+export const builtInTierChecks = Object.entries(BUILT_IN_TIERS).map(([name, fixed]) =>
+  enforceable(
+    constraint<ResourceOf<TierSpec>>({
+      message: `tier ${name} has order ${fixed.order} and default action ${fixed.defaultAction}`,
+      violated: ({ metadata, spec }) =>
+        metadata.name === name &&
+        (["order", "defaultAction"] as const)
+          .filter((field) => isPresent(spec?.[field]) && spec[field] !== fixed[field])
+          .map((field) => ["spec", field]),
+      cel: `self.metadata.name != '${name}' || !has(self.spec) || ((!has(self.spec.order) || self.spec.order == ${fixed.order}.0) && (!has(self.spec.defaultAction) || self.spec.defaultAction == '${fixed.defaultAction}'))`,
+    }),
+  ),
+);
+
+/** A namespace or service account prefix does not count toward a key's length, and their name may be a DNS subdomain. */
+const inheritedLabelSpelling = inspect<StringMap>((labels, report) => {
+  for (const [key, value] of Object.entries(labels)) {
+    const prefix = [NAMESPACE_LABEL_PREFIX, SERVICE_ACCOUNT_LABEL_PREFIX].find((text) => key.startsWith(text)) ?? "";
+    const name = key.slice(prefix.length);
+    const valueFormat = prefix !== "" && name === NAME_LABEL ? dnsSubdomain : labelValue;
+    if (!labelKey.test(name)) report(`Expected ${labelKey.expects}`, key);
+    else if (!valueFormat.test(value)) report(`Expected ${valueFormat.expects}`, key);
+  }
+});
+
+export const profileSpec = strictObject({
+  ...ruleFieldsFor("global"),
+  labelsToApply: refine(record(string()), enforceable(inheritedLabelSpelling)),
+});
+export type ProfileSpec = Infer<typeof profileSpec>;
 export type ProfileResource = ResourceOf<ProfileSpec>;
-export type NetworkSetResource = ResourceOf<NetworkSetSpec>;
-export type GlobalNetworkSetResource = ResourceOf<NetworkSetSpec>;
+
+export const networkSetSpec = strictObject({ nets: describe("The members of the set.", list(string(net))) });
+export type NetworkSetSpec = Infer<typeof networkSetSpec>;
+
+export const noNamespaceLabel = enforceable(
+  constraint<Resource>({
+    message: "This label is reserved",
+    violated: ({ metadata }) =>
+      isPresent(metadata.labels?.[NAMESPACE_LABEL]) && [["metadata", "labels", NAMESPACE_LABEL]],
+  }),
+);

@@ -1,65 +1,275 @@
-import type { StringMap } from "./object.ts";
+/** Rules of Calico policies and profiles. */
+import { parseCidr } from "@bulrush/ip";
+import {
+  anyCaseOf,
+  type Check,
+  constraint,
+  describe,
+  enforceable,
+  expect,
+  type Infer,
+  inspect,
+  integer,
+  intOrString,
+  list,
+  maxItems,
+  oneOf,
+  openApi,
+  refine,
+  required,
+  type Schema,
+  strictObject,
+  string,
+  warning,
+} from "../schema/builders.ts";
+import {
+  annotations,
+  dnsLabel,
+  dnsSubdomain,
+  masked,
+  net,
+  netWhere,
+  orEmpty,
+  ruleNamespaceSelector,
+  rulePort,
+  safeName,
+  selector,
+} from "../schema/formats.ts";
+import { isNumericPort, parseProtocol, protocolNumber } from "../v1/protocol.ts";
+import { isPresent } from "./json-object.ts";
 
-/** `80`, `"8000:8999"`, or the name of a port. */
-export type PortSpec = number | string;
+const SIDES = ["source", "destination"] as const;
+const PORT_FIELDS = ["ports", "notPorts"] as const;
+const NET_FIELDS = ["nets", "notNets"] as const;
+const SELECTOR_FIELDS = ["selector", "notSelector", "namespaceSelector"] as const;
 
-/** A Service of Kubernetes; its endpoints count, not its cluster address. `namespace` defaults to the policy's. */
-export interface ServiceMatch {
-  readonly name?: string;
-  readonly namespace?: string;
+const PROTOCOL_FORMS = "a protocol number or TCP, UDP, ICMP, ICMPv6, SCTP or UDPLite";
+
+const protocol = intOrString(
+  expect(PROTOCOL_FORMS, (value) => parseProtocol(value) !== undefined, {
+    minimum: 1,
+    maximum: 255,
+    pattern:
+      "^([0-9]{1,3}|[Tt][Cc][Pp]|[Uu][Dd][Pp]|[Ii][Cc][Mm][Pp]|[Ii][Cc][Mm][Pp][Vv]6|[Ss][Cc][Tt][Pp]|[Uu][Dd][Pp][Ll][Ii][Tt][Ee])$",
+  }),
+  enforceable(expect("an unquoted protocol number", (value) => typeof value === typeof parseProtocol(value))),
+);
+
+const ruleNet = string(net, enforceable(masked));
+
+/** Excluding /0 would make a Deny rule match nothing. */
+const excludedNet = refine(
+  ruleNet,
+  netWhere("a network smaller than /0", ({ prefixLength }) => prefixLength > 0),
+  openApi({ pattern: "^([^/]*|.*/[0-9]*[1-9][0-9]*)$" }),
+);
+
+const serviceAccountMatch = strictObject({ names: list(string(safeName, enforceable(dnsSubdomain))), selector });
+export type ServiceAccountMatch = Infer<typeof serviceAccountMatch>;
+
+const entityRule = strictObject(
+  {
+    nets: list(ruleNet),
+    notNets: list(excludedNet),
+    selector,
+    notSelector: selector,
+    namespaceSelector: ruleNamespaceSelector,
+    services: strictObject(
+      { name: string(dnsLabel), namespace: string(orEmpty(dnsLabel)) },
+      constraint({ message: "A service needs a name", field: "name", violated: ({ name }) => !name }),
+    ),
+    ports: list(rulePort),
+    notPorts: list(rulePort),
+    serviceAccounts: serviceAccountMatch,
+  },
+  enforceable(
+    constraint({
+      message: "services excludes selectors, nets, service accounts and ports",
+      violated: (side) =>
+        isPresent(side.services) && [
+          ...[...SELECTOR_FIELDS, ...NET_FIELDS, ...PORT_FIELDS]
+            .filter((name) => side[name]?.length)
+            .map((name) => [name]),
+          ...(side.serviceAccounts ? [["serviceAccounts"]] : []),
+        ],
+      cel: `!has(self.services) || (${[
+        ...SELECTOR_FIELDS.map((name) => `(!has(self.${name}) || self.${name} == '')`),
+        ...[...NET_FIELDS, ...PORT_FIELDS].map((name) => `(!has(self.${name}) || size(self.${name}) == 0)`),
+        "!has(self.serviceAccounts)",
+      ].join(" && ")})`,
+    }),
+  ),
+);
+/** The source or destination of a rule. All conditions must match. */
+export type EntityRule = Infer<typeof entityRule>;
+
+const icmp = strictObject(
+  { type: integer(0, 254), code: integer(0, 255) },
+  constraint({
+    message: "a code needs a type",
+    field: "code",
+    violated: ({ type, code }) => isPresent(code) && !isPresent(type),
+    cel: "!has(self.code) || has(self.type)",
+  }),
+);
+
+const httpPath = strictObject(
+  { exact: string(), prefix: string() },
+  constraint({ message: "Expected either exact or prefix", violated: ({ exact, prefix }) => !exact === !prefix }),
+);
+
+/** A capitalized keyword. Other spellings exist in objects that bypassed Calico's API server, and are accepted. */
+export function keyword<const T extends string>(...values: T[]): Schema<T> {
+  const spelling = inspect<string>((word, report) => {
+    const canonical = word.charAt(0).toUpperCase() + word.slice(1).toLowerCase();
+    if (word !== canonical) report(`Treated as "${canonical}"; Calico's API rejects the spelling "${word}"`);
+  });
+  return refine(anyCaseOf(...values), warning("word-in-other-case", spelling));
 }
 
-/** Where both are set, both must hold. */
-export interface ServiceAccountMatch {
-  readonly names?: readonly string[];
-  readonly selector?: string;
+const ruleFields = strictObject({
+  action: required(keyword("Allow", "Deny", "Log", "Pass")),
+  ipVersion: refine(oneOf(4, 6), openApi({ type: "integer" })),
+  protocol,
+  notProtocol: protocol,
+  icmp,
+  notICMP: icmp,
+  source: entityRule,
+  destination: entityRule,
+  http: strictObject({ methods: list(string()), paths: list(httpPath) }),
+  metadata: strictObject({ annotations }),
+});
+export type RuleSpec = Infer<typeof ruleFields>;
+
+/** A set of protocols, testable in TypeScript and in CEL. */
+function protocols(...names: string[]) {
+  const numberOf = (value: unknown) => protocolNumber(parseProtocol(value));
+  const numbers = names.map(numberOf);
+  // Comparisons with constants have a fixed CEL cost; lowerAscii() on an unbounded string exceeds the budget.
+  const literals = names.flatMap((name) => {
+    const spellings = new Set([name, name.toLowerCase(), name.toUpperCase(), numberOf(name)]);
+    return [...[...spellings].map((text) => `'${text}'`), numberOf(name)];
+  });
+  return {
+    cel: literals.map((literal) => `self.protocol == ${literal}`).join(" || "),
+    /** Whether the rule has a valid protocol outside the set. */
+    excludes(rule: RuleSpec): boolean {
+      const found = numberOf(rule.protocol);
+      return found !== undefined && !numbers.includes(found);
+    },
+  };
 }
 
-/** One side of a rule. All fields must hold. */
-export interface EntityRule {
-  readonly nets?: readonly string[];
-  readonly notNets?: readonly string[];
-  readonly selector?: string;
-  readonly notSelector?: string;
-  /**
-   * "global()" alone: what has no namespace. Default for a selector: the policy's own namespace, or all of them for a
-   * global policy.
-   */
-  readonly namespaceSelector?: string;
-  readonly services?: ServiceMatch;
-  readonly ports?: readonly PortSpec[];
-  readonly notPorts?: readonly PortSpec[];
-  readonly serviceAccounts?: ServiceAccountMatch;
+const ICMP = protocols("ICMP", "ICMPv6");
+const TCP = protocols("TCP");
+const WITH_PORTS = protocols("TCP", "UDP", "SCTP");
+const PORT_PATHS = SIDES.flatMap((side) => PORT_FIELDS.map((field) => [side, field] as const));
+const NET_PATHS = SIDES.flatMap((side) => NET_FIELDS.map((field) => [side, field] as const));
+
+/** OpenAPI for a side with named ports only. CEL cannot afford to visit every entry of an unbounded list. */
+const NAMED_PORTS = {
+  properties: Object.fromEntries(PORT_FIELDS.map((name) => [name, { items: { maximum: -1, pattern: "[A-Za-z]" } }])),
+};
+
+const numericPortsHaveProtocol = inspect<RuleSpec>(
+  (rule, report) => {
+    if (isPresent(rule.protocol)) return;
+    for (const [side, field] of PORT_PATHS) {
+      for (const [index, port] of rule[side]?.[field]?.entries() ?? [])
+        if (isNumericPort(port)) report("A numeric port needs a protocol: TCP, UDP or SCTP", side, field, index);
+    }
+  },
+  { anyOf: [{ required: ["protocol"] }, { properties: { source: NAMED_PORTS, destination: NAMED_PORTS } }] },
+);
+
+const singleFamily = inspect<RuleSpec>((rule, report) => {
+  let wanted = rule.ipVersion;
+  for (const [side, field] of NET_PATHS) {
+    for (const [index, text] of rule[side]?.[field]?.entries() ?? []) {
+      const family = parseCidr(text)?.family;
+      wanted ??= family;
+      if (family !== undefined && family !== wanted)
+        report(`Expected an IPv${wanted} network like the rest of this rule, found "${text}"`, side, field, index);
+    }
+  }
+});
+
+/** Reports the ICMP matches that `applies` to, in a rule that is not for ICMP. */
+function icmpNeedsProtocol(applies: (match: RuleSpec["icmp"]) => boolean) {
+  return {
+    message: "ICMP fields need protocol ICMP or ICMPv6",
+    violated(rule: RuleSpec) {
+      const fields = (["icmp", "notICMP"] as const).filter((field) => applies(rule[field]));
+      return fields.length > 0 && (!isPresent(rule.protocol) || ICMP.excludes(rule)) && fields.map((field) => [field]);
+    },
+  };
 }
 
-/** Type 0 to 254, code 0 to 255; a code needs a type. */
-export interface IcmpFields {
-  readonly type?: number;
-  readonly code?: number;
+const anyRule = refine(
+  ruleFields,
+  constraint(icmpNeedsProtocol((match) => isPresent(match?.type))),
+  // An empty ICMP match is no condition.
+  enforceable(
+    constraint({
+      ...icmpNeedsProtocol(isPresent),
+      cel: `!(has(self.icmp) || has(self.notICMP)) || (has(self.protocol) && (${ICMP.cel}))`,
+    }),
+  ),
+  constraint({
+    message: "HTTP conditions need protocol TCP",
+    field: "http",
+    violated: (rule) => isPresent(rule.http) && TCP.excludes(rule),
+    cel: `!has(self.http) || !has(self.protocol) || ${TCP.cel}`,
+  }),
+  constraint({
+    message: "HTTP conditions need action Allow",
+    field: "http",
+    violated: (rule) => isPresent(rule.http) && rule.action.toLowerCase() !== "allow",
+    cel: "!has(self.http) || self.action == 'Allow'",
+  }),
+  constraint({
+    message: "ports need protocol TCP, UDP or SCTP",
+    violated: (rule) => WITH_PORTS.excludes(rule) && PORT_PATHS.filter(([side, field]) => rule[side]?.[field]?.length),
+    cel: `!has(self.protocol) || ${WITH_PORTS.cel} || !(${PORT_PATHS.map(
+      ([side, field]) => `(has(self.${side}) && has(self.${side}.${field}) && size(self.${side}.${field}) > 0)`,
+    ).join(" || ")})`,
+  }),
+  numericPortsHaveProtocol,
+  enforceable(singleFamily),
+);
+
+function noServicesIn(side: (typeof SIDES)[number], direction: string): Check<RuleSpec> {
+  return enforceable(
+    constraint({
+      message: `services is not allowed in the ${side} of an ${direction} rule`,
+      violated: (rule) => isPresent(rule[side]?.services) && [[side, "services"]],
+      cel: `!has(self.${side}) || !has(self.${side}.services)`,
+    }),
+  );
 }
 
-/** Exactly one field is set. */
-export interface HttpPathMatch {
-  readonly exact?: string;
-  readonly prefix?: string;
-}
+const noHttp = constraint<RuleSpec>({
+  message: "HTTP conditions are allowed only in ingress rules",
+  field: "http",
+  violated: (rule) => isPresent(rule.http),
+  cel: "!has(self.http)",
+});
 
-/** Handed on to those that see HTTP. No methods or no paths: all of them. */
-export interface HttpRuleMatch {
-  readonly methods?: readonly string[];
-  readonly paths?: readonly HttpPathMatch[];
-}
+const servicesHaveNamespace = inspect<RuleSpec>((rule, report) => {
+  for (const side of SIDES) {
+    const services = rule[side]?.services;
+    if (services && !services.namespace) report("A service needs a namespace here", side, "services", "namespace");
+  }
+});
 
-/** A rule of a Calico policy or profile. */
-export interface RuleSpec {
-  readonly action?: "Allow" | "Deny" | "Log" | "Pass";
-  readonly ipVersion?: 4 | 6;
-  readonly protocol?: string | number;
-  readonly notProtocol?: string | number;
-  readonly icmp?: IcmpFields;
-  readonly notICMP?: IcmpFields;
-  readonly source?: EntityRule;
-  readonly destination?: EntityRule;
-  readonly http?: HttpRuleMatch;
-  readonly metadata?: { readonly annotations?: StringMap };
+const MAX_RULES = 10_000;
+
+/** The rule lists of a spec. In a namespaced kind, a service's namespace defaults to the policy's. */
+export function ruleFieldsFor(scope: "namespaced" | "global") {
+  const rule = scope === "global" ? refine(anyRule, servicesHaveNamespace) : anyRule;
+  const rules = (...checks: Check<RuleSpec>[]) => list(refine(rule, ...checks), maxItems(MAX_RULES));
+  return {
+    ingress: describe("Ingress rules, in evaluation order.", rules(noServicesIn("destination", "ingress"))),
+    egress: describe("Egress rules, in evaluation order.", rules(noServicesIn("source", "egress"), noHttp)),
+  };
 }

@@ -1,69 +1,59 @@
-import { formatPath } from "../issue.ts";
-import { blockAffinitySpecRead } from "../schema/ipam.ts";
-import { RESOURCE_DEFINITIONS } from "../schema/resources.ts";
-import type { ObjectShape } from "../schema/shape.ts";
-import { CALICO_CRD_V1, CALICO_V3, kindFacts } from "../v3/kind.ts";
-import type { Resource } from "../v1/value.ts";
-import { isObject } from "../v3/json-object.ts";
-import { isAbsent, readObject } from "./field.ts";
-import { expectedBut, type Issue, IssueList } from "./issue.ts";
-import { checkMetadata } from "./resource/metadata.ts";
-import { rulesOf } from "./resource-rules.ts";
-import { checkShape } from "./shape.ts";
+import * as v from "valibot";
+import { errorAt, type Issue, warningAt } from "../issue.ts";
+import { type Infer, object, record, required, type Schema, string } from "../schema/builders.ts";
+import { dnsLabel, nonEmpty, orEmpty, safeName } from "../schema/formats.ts";
+import { validate } from "../schema/validate.ts";
+import { isLikelyOurs, kindFacts, type KindFacts } from "../v3/kind.ts";
+import { MAX_RESOURCE_NESTING, plainDataIssue } from "./plain-data.ts";
 
-const TOP_FIELDS: ReadonlySet<string> = new Set(["apiVersion", "kind", "metadata", "spec", "status"]);
+const typeMeta = object({ apiVersion: required(string(nonEmpty)), kind: required(string(nonEmpty)) });
 
-/**
- * What is wrong with a resource as a person writes it; empty when nothing is. A kind that we do not read is one issue,
- * which names it. In the kinds of policy, and in those that policies refer to, a field that we do not know is an issue:
- * a misspelt condition would otherwise make its rule match more.
- *
- * Nothing is taken for granted about the shape of `resource`, whatever the type says.
- */
-export function validateResource(resource: Resource): readonly Issue[] {
-  const issues = new IssueList();
-  const given: unknown = resource;
-  if (!isObject(given)) {
-    issues.add("", expectedBut("a resource", given));
-    return issues.issues;
-  }
-  const { apiVersion, kind } = given;
-  for (const name of ["apiVersion", "kind"])
-    if (typeof given[name] !== "string" || given[name] === "") issues.add(name, expectedBut("a string", given[name]));
-  if (typeof apiVersion !== "string" || typeof kind !== "string" || issues.issues.length > 0) return issues.issues;
-  const facts = kindFacts(apiVersion, kind);
-  if (facts === undefined) {
-    issues.add("kind", `Unknown kind "${kind}" of apiVersion "${apiVersion}"`);
-    return issues.issues;
-  }
-  const rules = rulesOf(facts);
-  checkMetadata(issues, facts, given["metadata"], rules.nameProblem);
-  if (rules.specFields !== undefined) readObject(issues, "", given, TOP_FIELDS);
-  const spec = readObject(issues, "spec", given["spec"], rules.specFields);
-  if (isAbsent(given["status"]) || isObject(given["status"])) {
-    rules.check?.(issues, {
-      resource: given,
-      metadata: isObject(given["metadata"]) ? given["metadata"] : {},
-      spec: spec ?? {},
-      status: isObject(given["status"]) ? given["status"] : {},
-    });
-  } else issues.add("status", expectedBut("an object", given["status"]));
-  addShapeIssues(issues, apiVersion, kind, spec);
-  return issues.issues;
+/** The kinds of calicoctl before version 3, all with `apiVersion: v1`. */
+const LEGACY_KINDS = new Set(["bgpPeer", "hostEndpoint", "ipPool", "node", "policy", "profile", "workloadEndpoint"]);
+
+function unknownKind(apiVersion: string, kind: string): Issue {
+  // Readers expand a list before validating, unless its items are malformed.
+  if (kind === "List" || kindFacts(apiVersion, kind.replace(/List$/, "")) !== undefined)
+    return errorAt(["items"], "Expected a list");
+  if (apiVersion === "v1" && LEGACY_KINDS.has(kind))
+    return errorAt(["kind"], `"${kind}" belongs to Calico's v1 API, which is not supported; run "calicoctl convert"`);
+  const issueAt = isLikelyOurs(apiVersion, kind) ? errorAt : warningAt;
+  return issueAt(["kind"], `Unknown kind "${kind}" of ${apiVersion}`);
 }
 
-const SPEC_SHAPES: ReadonlyMap<string, ObjectShape> = new Map([
-  ...RESOURCE_DEFINITIONS.map(({ kind, spec }) => [`${CALICO_V3} ${kind}`, spec] as const),
-  ...RESOURCE_DEFINITIONS.map(({ apiVersion, kind, spec }) => [`${apiVersion} ${kind}`, spec] as const),
-  ...[CALICO_CRD_V1, CALICO_V3].map((version) => [`${version} BlockAffinity`, blockAffinitySpecRead] as const),
-]);
+function validateByKind(value: unknown, check: (facts: KindFacts) => readonly Issue[]): readonly Issue[] {
+  const issues = validate(typeMeta, value);
+  if (issues.length > 0) return issues;
+  const { apiVersion, kind } = value as Infer<typeof typeMeta>;
+  const facts = kindFacts(apiVersion, kind);
+  return facts === undefined ? [unknownKind(apiVersion, kind)] : check(facts);
+}
 
-/** What an API server with our definitions would refuse, as far as the checks before have not said it. */
-function addShapeIssues(issues: IssueList, apiVersion: string, kind: string, spec: unknown): void {
-  const shape = SPEC_SHAPES.get(`${apiVersion} ${kind}`);
-  if (shape === undefined || !isObject(spec)) return;
-  const said = new Set(issues.issues.map(({ path }) => formatPath(path)));
-  const found = new IssueList();
-  checkShape(found, "spec", spec, shape);
-  for (const { path, message } of found.issues) if (!said.has(formatPath(path))) issues.add(formatPath(path), message);
+/**
+ * Validates a resource as written against the schema of its kind. The CLI and the server both use this function.
+ * Another project's kind yields one warning.
+ *
+ * A constraint between fields is checked only when those fields' object has no type errors. A caller that removes
+ * invalid fields must therefore validate the result again.
+ */
+export function validateResource(resource: unknown): readonly Issue[] {
+  return validateByKind(resource, ({ schema }) => validate(schema, resource));
+}
+
+function envelope(namespace: Schema): Schema {
+  const strings = record<string>({ ...string(), expects: "a quoted string" });
+  return object({
+    metadata: required(object({ name: required(string(safeName)), namespace, labels: strings, annotations: strings })),
+  });
+}
+
+const NAMESPACED_ENVELOPE = envelope(string(orEmpty(dnsLabel)));
+const CLUSTER_ENVELOPE = envelope(v.unknown());
+
+/** Checks only that a document can be stored as a `Resource`: plain data with a known kind and usable metadata. */
+export function validateEnvelope(document: unknown): readonly Issue[] {
+  return validateByKind(document, ({ namespaced }) => {
+    const issue = plainDataIssue(document, MAX_RESOURCE_NESTING);
+    return issue ? [issue] : validate(namespaced ? NAMESPACED_ENVELOPE : CLUSTER_ENVELOPE, document);
+  });
 }

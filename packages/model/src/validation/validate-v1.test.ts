@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { formatPath } from "../issue.ts";
 import type { Key } from "../v1/key.ts";
 import { valueFromPlain } from "../v1/json.ts";
 import { validateV1 } from "./validate-v1.ts";
@@ -100,7 +101,7 @@ describe("validateV1() refuses and names the field", () => {
     [WEP, { ...GOOD_WEP, ipv6_nets: ["10.0.0.1/32"] }, "ipv6_nets[0]"],
     [WEP, { ...GOOD_WEP, ipv4_nets: "10.0.0.1/32" }, "ipv4_nets"],
     [WEP, { ...GOOD_WEP, ipv4_nat: [{ int_ip: "10.0.0.1" }] }, "ipv4_nat[0]"],
-    [WEP, { ...GOOD_WEP, labels: { a: 1 } }, "labels[a]"],
+    [WEP, { ...GOOD_WEP, labels: { a: 1 } }, "labels.a"],
     [WEP, { ...GOOD_WEP, labels: [] }, "labels"],
     [WEP, { ...GOOD_WEP, profile_ids: [""] }, "profile_ids[0]"],
     [WEP, { ...GOOD_WEP, ports: [{ name: "http", protocol: 6, port: 80 }] }, "ports[0]"],
@@ -184,7 +185,7 @@ describe("validateV1() refuses and names the field", () => {
   for (const [key, plain, ...paths] of rows) {
     it(`${key.type} ${paths.join(" ")} ${JSON.stringify(plain).slice(0, 60)}`, () =>
       assert.deepEqual(
-        validateV1(key, valueFromPlain(key, plain)).map((issue) => issue.path),
+        validateV1(key, valueFromPlain(key, plain)).map((issue) => formatPath(issue.path)),
         paths,
       ));
   }

@@ -8,10 +8,11 @@ import {
   MAX_RESOURCE_NESTING,
   plainDataIssue,
   type Resource,
+  validateEnvelope,
 } from "@bulrush/model";
 import type { Item } from "../../api/driver.ts";
 import { hasNameOfUser, METADATA_ANNOTATION, nameOfUser } from "../../api/name-of-user.ts";
-import { checkStructure, withoutBadLabels } from "../../manifest/structure.ts";
+import { withoutBadLabels } from "../../manifest/structure.ts";
 import { formatPath } from "@bulrush/model/check";
 import type { KeyValue } from "./client/messages.ts";
 import { isIpamKind, readIpamSpec } from "./ipam-spec.ts";
@@ -89,9 +90,8 @@ function readResource(object: JsonObject, kind: string, place: Place, revision: 
   if (object["kind"] !== kind) return unreadable(errorAt("kind", `Expected "${kind}", found ${shown(object["kind"])}`));
   // The key has the last word on what it is the key of.
   const named = { ...withoutNulls(object), metadata: metadataOf(object, place, revision) };
-  const found = checkStructure(named);
-  const issues = "plural" in found ? [] : found.map(({ path, message }) => errorAt(formatPath(path), message));
-  const readable = "plural" in found ? named : withoutBadLabels(named, found);
+  const issues = validateEnvelope(named);
+  const readable = issues.length === 0 ? named : withoutBadLabels(named, issues);
   if (readable === undefined) return unreadable(...issues);
   const warnings = issues.map((issue) => ({ ...issue, severity: "warning" as const }));
   return { value: asNamedByUser(readable as unknown as Resource), issues: warnings };

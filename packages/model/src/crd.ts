@@ -1,0 +1,105 @@
+/** CustomResourceDefinitions derived from the kind registry. A separate entry point, so that agents do not load it. */
+import { type JsonSchema, toJsonSchema } from "@valibot/to-json-schema";
+import type * as v from "valibot";
+import { type Check, object, type Schema, string } from "./schema/builders.ts";
+import type { JsonObject } from "./v3/json-object.ts";
+import { CALICO_CRD_V1, CALICO_V3, type KindFacts, KINDS } from "./v3/kind.ts";
+
+const CEL_RULES = "x-kubernetes-validations";
+
+/** Converts a schema to a Kubernetes structural schema. Checks without an OpenAPI or CEL form are left out. */
+export function toOpenApi(schema: Schema): JsonObject {
+  const converted = toJsonSchema(schema, {
+    target: "openapi-3.0",
+    errorMode: "ignore",
+    overrideSchema({ valibotSchema, jsonSchema }) {
+      const result: JsonObject = { ...jsonSchema };
+      // The API server drops a null field unless it is nullable.
+      if (
+        valibotSchema.type === "nullish" &&
+        (valibotSchema as v.NullishSchema<Schema, undefined>).wrapped.type !== "nullable"
+      )
+        delete result["nullable"];
+      if (valibotSchema.type === "object") {
+        // Pruning a condition that a newer version knows would widen the rule.
+        result["x-kubernetes-preserve-unknown-fields"] = true;
+        if (jsonSchema.required?.length === 0) delete result["required"];
+      }
+      return result;
+    },
+    overrideAction({ valibotAction, jsonSchema }) {
+      const { openApi, cel } = valibotAction as Check<never>;
+      const rules = (jsonSchema as { [CEL_RULES]?: unknown[] })[CEL_RULES] ?? [];
+      return { ...jsonSchema, ...openApi, ...(cel && { [CEL_RULES]: [...rules, cel] }) } as JsonSchema;
+    },
+  });
+  return converted as JsonObject;
+}
+
+/** Returns every CRD that Bulrush ships. Calico's kinds have one in each of the two API groups. */
+export function customResourceDefinitions() {
+  return KINDS.flatMap((facts) => {
+    const { crd, plural } = facts;
+    if (crd === undefined) return [];
+    return (facts.apiVersion === CALICO_V3 ? [CALICO_CRD_V1, CALICO_V3] : [facts.apiVersion])
+      .filter((apiVersion) => crd.only === undefined || crd.only === apiVersion)
+      .map((apiVersion) => ({ apiVersion, plural, manifest: manifestOf(apiVersion, facts, crd) }));
+  });
+}
+
+function manifestOf(apiVersion: string, facts: KindFacts, crd: NonNullable<KindFacts["crd"]>) {
+  const { kind, plural, status, name, checks = [] } = facts;
+  const [group = "", version = ""] = apiVersion.split("/");
+  const spec = (apiVersion === CALICO_CRD_V1 ? crd.legacySpec : undefined) ?? facts.spec ?? object({});
+  const rules = checks.flatMap(({ cel }) => cel ?? []);
+  const openAPIV3Schema = {
+    description: crd.description,
+    type: "object",
+    ...("presence" in spec && { required: ["spec"] }),
+    properties: {
+      apiVersion: { type: "string" },
+      kind: { type: "string" },
+      metadata: { type: "object", ...(name && { properties: { name: toOpenApi(string(name)) } }) },
+      spec: toOpenApi(spec),
+      ...(status && { status: toOpenApi(status) }),
+    },
+    ...(rules.length > 0 && { [CEL_RULES]: rules }),
+  };
+  return {
+    apiVersion: "apiextensions.k8s.io/v1",
+    kind: "CustomResourceDefinition",
+    metadata: {
+      name: `${plural}.${group}`,
+      // The API server requires this annotation in Kubernetes' own groups.
+      ...(group.endsWith(".k8s.io") && {
+        annotations: { "api-approved.kubernetes.io": "unapproved, for clusters without the upstream definition" },
+      }),
+    },
+    spec: {
+      group,
+      names: {
+        kind,
+        listKind: `${kind}List`,
+        plural,
+        singular: kind.toLowerCase(),
+        shortNames: crd.shortNames,
+        categories: ["bulrush"],
+      },
+      scope: facts.namespaced ? "Namespaced" : "Cluster",
+      preserveUnknownFields: false,
+      versions: [
+        {
+          name: version,
+          served: true,
+          storage: true,
+          schema: { openAPIV3Schema },
+          ...(status && { subresources: { status: {} } }),
+          additionalPrinterColumns: [
+            ...(crd.columns ?? []),
+            { name: "Age", type: "date", jsonPath: ".metadata.creationTimestamp" },
+          ],
+        },
+      ],
+    },
+  };
+}

@@ -1,0 +1,253 @@
+/**
+ * Valibot schemas with Kubernetes conventions: fields are optional unless marked, and `null` means absent. Schemas only
+ * inspect a value. Callers keep using their input, so unknown fields and object identity are preserved.
+ */
+import { nearestName } from "@bulrush/base";
+import * as v from "valibot";
+import type { FieldPath, Issue } from "../issue.ts";
+import { isObject, type JsonObject } from "../v3/json-object.ts";
+
+export type Schema<T = unknown> = v.GenericSchema<unknown, T>;
+/** The type of a value without blocking issues. An optional field may also hold `null` at run time. */
+export type Infer<S extends Schema> = v.InferOutput<S>;
+
+/** A Valibot action for values of type `T`. It runs only if the value has that type throughout. */
+export type Check<T> = v.GenericPipeAction & {
+  /** Never set; carries `T` for the compiler. */
+  readonly input?: (value: T) => void;
+  /** The same condition as OpenAPI keywords, for the CRD. */
+  readonly openApi?: JsonObject | undefined;
+  /** The same condition as a CEL validation rule, for the CRD. */
+  readonly cel?: { readonly rule: string; readonly message: string };
+};
+
+/** Reports an issue at `path`, relative to the checked value. */
+type Report = (message: string, ...path: FieldPath) => void;
+
+/** A check of a single value, which other checks can reuse. */
+export type Format<T = string> = Check<T> & { readonly expects: string; readonly test: (value: T) => boolean };
+
+/** Requires `test` to pass. `expects` completes the sentence "Expected ...". */
+export function expect<T>(expects: string, test: (value: T) => boolean, openApi?: JsonObject): Format<T> {
+  return { ...v.check(test as (value: unknown) => boolean), expects, test, openApi };
+}
+
+/** A check that can report several issues. */
+export function inspect<T>(visit: (value: T, report: Report) => void, openApi?: JsonObject): Check<T> {
+  const action = v.rawCheck<unknown>(({ dataset, addIssue }) => {
+    if (dataset.typed) visit(dataset.value as T, (message, ...path) => addIssue(issueInfo(message, path)));
+  });
+  return { ...action, openApi };
+}
+
+function issueInfo(message: string, path: FieldPath) {
+  return { expected: message, path: path.map((key) => ({ key })) as [v.IssuePathItem] };
+}
+
+export interface Constraint<T> {
+  readonly message: string;
+  /** The field to report. Default: the checked value. */
+  readonly field?: string;
+  /** Returns true if the value is invalid, or the paths of the offending fields. */
+  readonly violated: (value: T) => boolean | readonly FieldPath[];
+  /** A CEL expression that is true for valid values, so that the API server applies the constraint too. */
+  readonly cel?: string;
+}
+
+/** A condition between fields. */
+export function constraint<T>({ message, field, violated, cel }: Constraint<T>): Check<T> {
+  const check = inspect<T>((value, report) => {
+    const result = violated(value);
+    if (result === true) report(message, ...(field === undefined ? [] : [field]));
+    else if (result !== false) for (const path of result) report(message, ...path);
+  });
+  return cel === undefined ? check : { ...check, cel: { rule: cel, message } };
+}
+
+/** Adds OpenAPI keywords to the CRD without checking anything. */
+export function openApi(keywords: JsonObject): Check<unknown> {
+  return v.metadata(keywords);
+}
+
+/** Adds a CEL rule to the CRD without checking anything. */
+export function celRule(rule: string, message: string): Check<unknown> {
+  return { ...v.metadata({}), cel: { rule, message } };
+}
+
+/** Adds the description that `kubectl explain` shows. */
+export function describe<T>(description: string, schema: Schema<T>): Schema<T> {
+  return v.pipe(schema, v.description(description));
+}
+
+/** Adds checks to a schema. */
+export function refine<T>(schema: Schema<T>, ...checks: Check<NoInfer<T>>[]): Schema<T> {
+  return checks.length === 0 ? schema : (v.pipe(schema as Schema, ...checks) as Schema<T>);
+}
+
+const ENFORCEABLE = { enforceable: true } as const;
+
+/** Attaches `marks` to every issue that a schema or check reports. */
+function marked(item: Schema, marks: Partial<Issue>): Schema {
+  return {
+    ...item,
+    "~run"(dataset, config) {
+      const before = (dataset as { issues?: unknown[] | undefined }).issues?.length ?? 0;
+      const result = item["~run"](dataset, config);
+      if (result.issues === undefined) return result;
+      for (const issue of result.issues.slice(before)) Object.assign(issue, { marks });
+      // An enforceable issue must not suppress the checks of the enclosing object, which may be blocking.
+      return item.kind === "schema" ? { ...result, typed: true } : result;
+    },
+  };
+}
+
+/** Marks the issues of a check as enforceable: the value is invalid but unambiguous. */
+export function enforceable<T>(check: Check<T>): Check<T> {
+  return marked(check as unknown as Schema, ENFORCEABLE) as unknown as Check<T>;
+}
+
+/** Reports the issues of a check as warnings. */
+export function warning<T>(code: string, check: Check<T>): Check<T> {
+  return marked(check as unknown as Schema, { severity: "warning", code }) as unknown as Check<T>;
+}
+
+/** For data that Bulrush only passes on to other components: issues are reported but never block. */
+export function passThrough(schema: Schema): Schema {
+  return marked(schema, ENFORCEABLE);
+}
+
+export const boolean: Schema<boolean> = { ...v.boolean(), expects: "true or false" };
+
+const anyString: Schema<string> = { ...v.string(), expects: "a string" };
+const anyNumber: Schema<number> = { ...v.number(), expects: "a number" };
+
+export const number = refine(anyNumber, expect("a number", Number.isFinite));
+
+export function string(...checks: Check<string>[]): Schema<string> {
+  return refine(anyString, ...checks);
+}
+
+/** Bounds are inclusive. */
+export function integer(minimum?: number, maximum?: number): Schema<number> {
+  const from = minimum === undefined ? "" : ` from ${minimum}`;
+  const to = maximum === undefined ? "" : ` to ${maximum}`;
+  const test = (value: number) => Number.isInteger(value) && value >= (minimum ?? value) && value <= (maximum ?? value);
+  const keywords = { type: "integer", format: "int64", minimum, maximum };
+  return refine(anyNumber, expect(`a whole number${from}${to}`, test, keywords));
+}
+
+export function intOrString(...checks: Check<number | string>[]): Schema<number | string> {
+  const base = v.custom<number | string>((value) => typeof value === "string" || Number.isInteger(value));
+  const keywords = openApi({ "x-kubernetes-int-or-string": true });
+  return refine({ ...base, expects: "a whole number or a string" }, keywords, ...checks);
+}
+
+export function oneOf<const T extends string | number>(...values: T[]): Schema<T> {
+  return { ...v.picklist(values), expects: `one of ${values.map((value) => JSON.stringify(value)).join(", ")}` };
+}
+
+/** {@link oneOf} as a check, to narrow a more tolerant schema. */
+export function among(...values: string[]): Check<string> {
+  return expect(oneOf(...values).expects, (value) => values.includes(value), { enum: values });
+}
+
+/** Like {@link oneOf}, but ignores case. The CRD and the type have the canonical spelling, which conversion restores. */
+export function anyCaseOf<const T extends string>(...values: T[]): Schema<T> {
+  const lowerCase = new Set(values.map((value) => value.toLowerCase()));
+  const test = (value: string) => lowerCase.has(value.toLowerCase());
+  return string(expect(oneOf(...values).expects, test, { enum: values })) as Schema<T>;
+}
+
+export function list<T>(item: Schema<T>, ...checks: Check<readonly NoInfer<T>[]>[]): Schema<readonly T[]> {
+  return refine<readonly T[]>({ ...v.array(item), expects: "a list" }, ...checks);
+}
+
+export const unique = inspect<readonly unknown[]>(
+  (items, report) => {
+    const seen = new Set();
+    for (const [index, item] of items.entries()) {
+      if (seen.has(item)) report(`Duplicate value ${JSON.stringify(item)}`, index);
+      seen.add(item);
+    }
+  },
+  { "x-kubernetes-list-type": "set" },
+);
+
+/** The API server needs list limits to bound the cost of CEL rules. A longer list is still enforceable. */
+export function maxItems(max: number): Check<readonly unknown[]> {
+  return enforceable(expect(`at most ${max} entries`, (items) => items.length <= max, { maxItems: max }));
+}
+
+const notAnObject: Schema = { ...v.never(), expects: "an object" };
+
+/** Valibot accepts arrays and Maps as objects, which would turn `source: []` into a match on everything. */
+function jsonObject<T>(base: Schema, validator = base, prepare = (input: JsonObject): unknown => input): Schema<T> {
+  const schema: Schema = {
+    ...base,
+    "~run"(dataset, config) {
+      const input = dataset.value;
+      if (!isObject(input)) return notAnObject["~run"](dataset, config);
+      const result = validator["~run"]({ value: prepare(input) }, config);
+      result.value = input;
+      return result;
+    },
+  };
+  return schema as Schema<T>;
+}
+
+/** An object with arbitrary keys. */
+export function record<T>(value: Schema<T>, key = string()): Schema<Readonly<Record<string, T>>> {
+  // v.record() skips keys such as "constructor", which are legal label names.
+  return jsonObject(v.record(v.string(), value), v.map(key, value), (input) => new Map(Object.entries(input)));
+}
+
+type Present<T> = Schema<T> & { readonly presence: "required" | "expected" };
+export type Fields = Readonly<Record<string, Schema>>;
+type Flatten<T> = { [K in keyof T]: T[K] } & {};
+export type ObjectOf<F extends Fields> = Flatten<
+  { readonly [K in keyof F as F[K] extends { presence: string } ? K : never]: Infer<F[K]> } & {
+    readonly [K in keyof F as F[K] extends { presence: string } ? never : K]?: Infer<F[K]>;
+  }
+>;
+
+/** Marks a field that must be present. */
+export function required<T>(schema: Schema<T>): Present<T> {
+  return { ...schema, presence: "required" };
+}
+
+/** Marks a field that the type obliges our code to write, but that other writers may omit when it is empty. */
+export function expected<T>(schema: Schema<T>): Present<T> {
+  return { ...schema, presence: "expected" };
+}
+
+/** An object that may have further fields. */
+export function object<F extends Fields>(fields: F, ...checks: Check<NoInfer<ObjectOf<F>>>[]): Schema<ObjectOf<F>> {
+  const entries = Object.entries(fields).map(([name, field]) => {
+    const isRequired = "presence" in field && field.presence === "required";
+    return [name, isRequired ? field : v.nullish(field)] as const;
+  });
+  return refine(jsonObject<ObjectOf<F>>(v.object(Object.fromEntries(entries))), ...checks);
+}
+
+/** An object in which an unknown field blocks: ignoring a misspelled condition would widen a rule. */
+export const strictObject: typeof object = (fields, ...checks) => object(fields, knownFields(fields), ...checks);
+
+/** An object in which an unknown field is an enforceable error. */
+export const tolerantObject: typeof object = (fields, ...checks) =>
+  object(fields, enforceable(knownFields(fields)), ...checks);
+
+/** Unlike v.strictObject(), reports every unknown field and suggests a name. */
+function knownFields(fields: Fields): Check<unknown> {
+  const known = new Set(Object.keys(fields));
+  return v.rawCheck<unknown>(({ dataset, addIssue }) => {
+    if (!isObject(dataset.value)) return;
+    for (const name of Object.keys(dataset.value)) {
+      if (known.has(name) || dataset.value[name] === undefined) continue;
+      const nearest = nearestName(name, known);
+      addIssue(
+        issueInfo(nearest === undefined ? "Unknown field" : `Unknown field; did you mean "${nearest}"?`, [name]),
+      );
+      if (dataset.value[name] === null) Object.assign(dataset.issues?.at(-1) ?? {}, { marks: ENFORCEABLE });
+    }
+  });
+}

@@ -1,0 +1,44 @@
+import * as v from "valibot";
+import { errorAt, isBlocking, type Issue } from "../issue.ts";
+import type { Schema } from "./builders.ts";
+
+/** Bounds the memory that one hostile value can claim. */
+const MAX_ISSUES = 50_000;
+const MAX_SHOWN_LENGTH = 80;
+
+/** Returns at most one issue per field, or a single issue for the whole value if there are over {@link MAX_ISSUES}. */
+export function validate(schema: Schema, value: unknown): readonly Issue[] {
+  let count = 0;
+  const message = (issue: v.GenericIssue): string => {
+    if (++count > MAX_ISSUES) throw new RangeError("Too many issues");
+    if (issue.type === "raw_check") return issue.expected ?? "";
+    if (issue.input === undefined) return "Required field is missing";
+    return `Expected ${issue.expected}, found ${show(issue.input)}`;
+  };
+  try {
+    const { issues } = v.safeParse(schema, value, { message });
+    return issues === undefined ? [] : onePerField(issues.map(toIssue));
+  } catch (error) {
+    if (count <= MAX_ISSUES) throw error;
+    return [errorAt([], `More than ${MAX_ISSUES} invalid fields`)];
+  }
+}
+
+function toIssue(found: v.GenericIssue & { readonly marks?: Partial<Issue> }): Issue {
+  const path = found.path?.map(({ key }) => (typeof key === "number" || typeof key === "string" ? key : show(key)));
+  return { ...errorAt(path ?? [], found.message), ...found.marks };
+}
+
+function onePerField(issues: readonly Issue[]): Issue[] {
+  const groups = Map.groupBy(issues, ({ path }) => JSON.stringify(path));
+  return [...groups.values()].flatMap(
+    (group) => group.find(isBlocking) ?? group.find(({ severity }) => severity === "error") ?? group.slice(0, 1),
+  );
+}
+
+function show(value: unknown): string {
+  if (Array.isArray(value)) return `a list of ${value.length}`;
+  if (typeof value === "object" && value !== null) return "an object";
+  const text = typeof value === "string" ? JSON.stringify(value) : String(value);
+  return text.length > MAX_SHOWN_LENGTH ? `${text.slice(0, MAX_SHOWN_LENGTH)}...` : text;
+}
