@@ -15,6 +15,7 @@ const LAYERS = [
 /** Folders of `src` from the lowest to the highest, for packages that have layers of their own. */
 const FOLDER_LAYERS = {
   dataplane: [["api"], ["kernel"], ["features"], ["loop"], ["worker"]],
+  convert: [["item"], ["fail-closed", "kubernetes"], ["v1"], ["boundary"], ["store"]],
   datastore: [["api"], ["manifest", "syncer"], ["drivers"]],
   typha: [["cache"], ["server"], ["pipeline"], ["rebalance"], ["admin"]],
 };

@@ -513,6 +513,9 @@ importers:
       '@bulrush/selector':
         specifier: workspace:*
         version: link:../selector
+      '@valibot/to-json-schema':
+        specifier: 1.8.1
+        version: 1.8.1(valibot@1.6.0(typescript@7.0.2))
       valibot:
         specifier: 1.6.0
         version: 1.6.0(typescript@7.0.2)

@@ -2,9 +2,10 @@ import { isDeepStrictEqual } from "node:util";
 import { Backoff, type Clock, messageOf, sleep } from "@bulrush/base";
 import { probeGraphConfig, probeSettings } from "@bulrush/calc";
 import { datastoreLayers, type FelixConfig } from "@bulrush/config";
+import { createWireValidator } from "@bulrush/convert";
 import { dataplaneConfig, type DataplaneEvents, type FromDataplane } from "@bulrush/dataplane";
 import type { FlowText } from "@bulrush/explain";
-import { createValidationFilter, type SyncerCallbacks, type Update } from "@bulrush/model";
+import { errorAt, formatIssue, type Issue, type Update, type WorkloadEndpoint } from "@bulrush/model";
 import { type ConfigUpdate, type Encapsulation, protectionReport } from "@bulrush/proto";
 import type { HealthAggregator, LiveLog, LogFields, Logger, Metrics, Shutdown } from "@bulrush/service";
 import type { EffectiveSettings, SettingsChange } from "./config/effective-settings.ts";
@@ -109,7 +110,13 @@ export class Agent {
       logErrors: () => log?.errors ?? 0,
       logDropped: () => log?.dropped ?? 0,
     });
-    this.#driver = new CalcDriver({ hostname, clock, begin: (run) => this.#begin(run), events: this.#graphEvents() });
+    this.#driver = new CalcDriver({
+      hostname,
+      clock,
+      validate: createWireValidator(this.#onInvalid),
+      begin: (run) => this.#begin(run),
+      events: this.#graphEvents(),
+    });
     this.#source = options.source(this.#driver);
     this.#health = new AgentHealth({ health, clock, graph: () => this.#readiness() });
     this.#protectionLog = new ProtectionLog(logger.child({ part: "dataplane" }), clock);
@@ -187,7 +194,7 @@ export class Agent {
     this.#state = { phase: "running", dataplane, encapsulation };
     this.#health.watch(dataplane);
     const tee = state && stateTee(state, isAsHeld);
-    return { graph, dataplane, tee, filter: (input) => this.#validationFilter(input, values) };
+    return { graph, dataplane, tee, filter: (update) => this.#rejectSpoofing(update, values) };
   }
 
   async #onConfig(message: ConfigUpdate): Promise<void> {
@@ -267,16 +274,18 @@ export class Agent {
     return { ready: false, detail: `enforcing the state saved at ${this.#restored.savedAt.toISOString()}, ${detail}` };
   }
 
-  #validationFilter(next: SyncerCallbacks, values: FelixConfig): SyncerCallbacks {
-    return createValidationFilter(
-      next,
-      (update, issues, outcome) => {
-        this.#metrics.onInvalid();
-        this.#options.logger.warn("Invalid update", { path: update.path, issues, outcome });
-      },
-      { workloadSourceSpoofing: values.WorkloadSourceSpoofing },
-    );
+  /** Removes a workload that requests spoofed source addresses, unless the settings allow them. */
+  #rejectSpoofing(update: Update, values: FelixConfig): Update {
+    if (update.key.type !== "WorkloadEndpoint" || values.WorkloadSourceSpoofing === "Any") return update;
+    if (!(update.value as WorkloadEndpoint | undefined)?.allow_spoofed_source_ips?.length) return update;
+    this.#onInvalid(update, [errorAt(["allow_spoofed_source_ips"], "Requires WorkloadSourceSpoofing=Any")], "removed");
+    return { ...update, value: undefined };
   }
+
+  readonly #onInvalid = ({ path }: Update, issues: readonly Issue[], outcome: string): void => {
+    this.#metrics.onInvalid();
+    this.#options.logger.warn("Invalid update", { path, issues: issues.map(formatIssue), outcome });
+  };
 
   #graphEvents(): CalcDriverEvents {
     const { logger, shutdown } = this.#options;

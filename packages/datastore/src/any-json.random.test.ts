@@ -3,24 +3,23 @@
  * goes out is valid.
  */
 import assert from "node:assert/strict";
+import fc from "fast-check";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { felixParametersOf } from "@bulrush/config";
 import {
+  type ConvertedItem,
+  converterOf,
   convertResources,
   DATASTORE_KINDS,
-  type DatastoreKind,
-  type ItemIssue,
-  processorOf,
-  processSafely,
+  KeyTracker,
   toItem,
 } from "@bulrush/convert";
-import { felixParametersOf } from "@bulrush/config";
-import { formatKey, type Resource, validateResource, validateV1 } from "@bulrush/model";
-import fc from "fast-check";
+import { type Resource, validateResource, validateV1 } from "@bulrush/model";
 import { withWriteDefaults } from "./api/write-defaults.ts";
-import { readItem } from "./drivers/etcd/read-item.ts";
 import { keyOf } from "./drivers/etcd/key-layout.ts";
+import { readItem } from "./drivers/etcd/read-item.ts";
 import { writeValue } from "./drivers/etcd/write-value.ts";
 import { readObject } from "./drivers/kubernetes/driver/read-object.ts";
 import { sourcesOf } from "./drivers/kubernetes/driver/source.ts";
@@ -89,22 +88,12 @@ const object: fc.Arbitrary<Resource> = fc.constantFrom(...OBJECTS).chain((right)
 
 const OPTIONS = { usePodCIDR: true };
 
-/** Runs an item through the processor of its kind, twice, with a full list between, and a delete at the end. */
-function processed(
-  { kind, namespace, name }: { readonly kind: DatastoreKind; readonly namespace: string; readonly name: string },
-  value: Resource | undefined,
-  issues: readonly ItemIssue[] = [],
-): void {
-  const processor = processorOf(kind, { ...OPTIONS, nodeName: "n" });
-  const item = { kind, namespace, name };
-  for (const state of [{ value, issues }, { value, issues }, { value: undefined }]) {
-    const { outputs } = processSafely(processor, { item, revision: "1", ...state });
-    for (const output of outputs) {
-      assert.equal(typeof formatKey(output.key), "string");
-      if (output.value !== undefined) assert.deepEqual(validateV1(output.key, output.value), []);
-    }
-    if (state.value !== undefined) processor.onSyncerStarting();
-  }
+/** Asserts that an item converts to values that the wire boundary accepts, and that deleting it removes them. */
+function assertConverts(item: ConvertedItem): void {
+  const tracker = new KeyTracker(converterOf(item.kind, OPTIONS));
+  const { updates } = tracker.set(item, "1");
+  for (const { key, value } of updates) assert.deepEqual(validateV1(key, value), []);
+  assert.equal(tracker.delete(item, "2").length, updates.length);
 }
 
 test("an object of a manifest with anything in it", () => {
@@ -118,7 +107,7 @@ test("an object of a manifest with anything in it", () => {
         validateResource(resource);
         withWriteDefaults(resource);
         const item = toItem(resource, OPTIONS);
-        if (item !== undefined) processed(item, item.value, item.issues);
+        if (item !== undefined) assertConverts(item);
         if (resource.kind === "FelixConfiguration")
           felixParametersOf(resource as Parameters<typeof felixParametersOf>[0]);
       }
@@ -137,7 +126,7 @@ test("an object of an API server with anything in it", () => {
       const own = SOURCES.find(({ apiVersion, kind }) => apiVersion === made.apiVersion && kind === made.kind);
       const raw: unknown = JSON.parse(JSON.stringify(made));
       const read = readObject(raw, isOther ? other : (own ?? other), OPTIONS);
-      if (read.type === "item") processed(read.item, read.item.value, read.item.issues);
+      if (read.type === "item") assertConverts(read.item);
     }),
     PARAMETERS,
   );
@@ -162,7 +151,7 @@ test("an entry of etcd with anything in it", () => {
       for (const text of stored) {
         const entry = { key: Buffer.from(key), value: Buffer.from(text), create_revision: 1, mod_revision: 1 };
         const item = readItem(kind, entry);
-        if (item !== undefined) processed(item, item.value, item.issues);
+        if (item !== undefined) assertConverts(item);
       }
     }),
     PARAMETERS,

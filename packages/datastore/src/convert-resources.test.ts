@@ -74,7 +74,7 @@ test("convertResources() names what could not be read, and where", async () => {
   const { updates, problems } = await convertFixture();
   assert.deepEqual(problems.map(formatProblem), [
     "all-kinds.yaml:62 (document 6): NetworkPolicy shop/broken: spec.ingress[0].source.nets[0]: " +
-      'Expected an address or CIDR, found "10.2402.0.0/16"',
+      'Expected an IP network or address, found "10.2402.0.0/16"',
   ]);
   const broken = updates.find(({ path }) => path.endsWith("/broken"))?.value as Policy | undefined;
   assert.deepEqual(broken?.inbound_rules, [{ action: "deny" }]);
@@ -132,11 +132,11 @@ test("convertResources() lets the first of two definitions count", () => {
   const tier = (order: number): Resource => ({
     apiVersion: "projectcalico.org/v3",
     kind: "Tier",
-    metadata: { name: "default" },
+    metadata: { name: "custom" },
     spec: { order, defaultAction: "Deny" },
   });
   const { updates, problems } = convertResources([tier(1), tier(2)]);
-  assert.deepEqual(updates.find(({ path }) => path.includes("tier/default"))?.value, {
+  assert.deepEqual(updates.find(({ path }) => path.includes("tier/custom"))?.value, {
     order: 1,
     defaultAction: "Deny",
   });

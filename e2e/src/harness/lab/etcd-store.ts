@@ -98,8 +98,8 @@ export function etcdCopyOf(resource: Resource, aside: string[]): Resource | unde
   if (resource.apiVersion === CALICO_V3) return resource;
   const item = toItem(resource, { usePodCIDR: false });
   if (item === undefined) return undefined;
-  const { name, namespace } = item.subject;
-  for (const issue of item.issues) aside.push(`${resource.kind} ${namespace}/${name}: ${issue.message}`);
+  const { name, namespace } = item.subject ?? item;
+  for (const issue of item.issues ?? []) aside.push(`${resource.kind} ${namespace}/${name}: ${issue.message}`);
   if (item.kind === "KubernetesNetworkPolicy" && item.value !== undefined) {
     const { metadata } = item.value;
     const labels = metadata.labels ?? {};

@@ -114,8 +114,8 @@ export class DegradedCluster {
   async loggedMalformed(rows: readonly Row[]): Promise<void> {
     await this.#typha.until("told of malformed objects in the log", () => {
       const lines = this.#typha.log();
-      const named = lines.filter((line) => line["msg"] === "Stored data is not usable as written");
-      const mended = lines.filter((line) => line["msg"] === "Stored data has no problem any more");
+      const named = lines.filter((line) => line["msg"] === "Invalid resource in the datastore");
+      const mended = lines.filter((line) => line["msg"] === "Invalid resource was fixed or deleted");
       for (const { kind, odd } of rows) {
         const name = nameOf(odd);
         assert.ok(

@@ -119,7 +119,7 @@ async function runOn(
     await degraded.namesMalformed(present, startedMs);
     assert.ok(!typha.statuses.includes("in-sync"), typha.statuses.join(", "));
     assert.equal(typha.state.has(forbidden.goodPath), false);
-    await degraded.logged("Datastore kind is not in order", forbidden.kind);
+    await degraded.logged("Cannot sync resource kind", forbidden.kind);
 
     progress("2: the right is granted");
     await role.without();
@@ -127,7 +127,7 @@ async function runOn(
     await degraded.says("ready, and still told what is not there", { ready: true, words: [notThere] });
     await degraded.saysNoMore("not told any more of the forbidden kind", /DATASTORE_UNAUTHORIZED|not in sync/);
     assert.deepEqual((await degraded.amiss("DATASTORE_UNAUTHORIZED")).size, 0);
-    await degraded.logged("Datastore kind is in order again", forbidden.kind);
+    await degraded.logged("Resource kind recovered", forbidden.kind);
     await typha.until("in sync for its clients", () => assert.equal(typha.statuses.at(-1), "in-sync"));
     await degraded.namesMalformed([...present, forbidden], startedMs);
 
@@ -138,7 +138,7 @@ async function runOn(
     times.push(await degraded.flows("with all definitions", all));
     await degraded.saysNoMore("not told any more of what is not there", notThere);
     assert.deepEqual([...(await degraded.amiss("DATASTORE_NOT_FOUND")).keys()], []);
-    for (const { kind } of missing) await degraded.logged("Datastore kind is in order again", kind);
+    for (const { kind } of missing) await degraded.logged("Resource kind recovered", kind);
     await degraded.namesMalformed(all, startedMs);
 
     progress("4: the right is taken away while the kind is followed");

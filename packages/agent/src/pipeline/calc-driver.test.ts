@@ -32,7 +32,7 @@ function rig(options: { slowDataplane?: boolean } = {}): Rig {
   const queue: CalcMessage[] = [];
   const parts: RunParts = {
     graph: {},
-    filter: (graph) => graph,
+    filter: (update) => update,
     dataplane: {
       send(messages) {
         log.push(
@@ -47,6 +47,7 @@ function rig(options: { slowDataplane?: boolean } = {}): Rig {
   const driver = new CalcDriver({
     hostname: "h",
     clock,
+    validate: (updates) => updates,
     begin: ({ updates: contents }) => {
       log.push(`begin ${[...contents].length}`);
       return Promise.resolve(state.ready ? parts : undefined);

@@ -20,8 +20,8 @@ import { StartCollector } from "./start-collector.ts";
 /** What a run needs once the datastore's contents are known. */
 export interface RunParts {
   readonly graph: Partial<CalcGraphConfig>;
-  /** Puts the validation filter before the graph. What it gives must work synchronously, as the graph does. */
-  readonly filter: (graph: SyncerCallbacks) => SyncerCallbacks;
+  /** Replaces updates that this node's settings forbid. */
+  readonly filter: (update: Update) => Update;
   /** The driver only sends to it; whoever started it stops it. */
   readonly dataplane: Pick<DataplaneHandle, "send" | "mark">;
   /** Saves the validated updates. */
@@ -62,6 +62,8 @@ export interface CalcDriverOptions {
    * while it gives undefined (the datastore is not ready), and at `rebuild`. Must not throw.
    */
   readonly begin: (contents: RunContents) => Promise<RunParts | undefined>;
+  /** The trust boundary. Every update passes through it on arrival, from the source or from saved state. */
+  readonly validate: (updates: readonly Update[]) => readonly Update[];
   readonly events: CalcDriverEvents;
   /** Default: the real graph. */
   readonly makeGraph?: (options: CalcGraphOptions) => DrivenGraph;
@@ -138,7 +140,7 @@ export class CalcDriver implements SourceCallbacks {
 
   /** What an earlier life had. Before anything else; it is there as if the source had sent it. */
   hold(updates: readonly Update[]): void {
-    this.#collector.add(updates);
+    this.#collector.add(this.#options.validate(updates));
     this.#isAsHeld = true;
   }
 
@@ -159,7 +161,7 @@ export class CalcDriver implements SourceCallbacks {
     return this.#queue.run(async () => {
       const collector = new StartCollector();
       if (this.#input === undefined || this.#stopped) return false;
-      if (!(await read((updates) => collector.add(updates)))) return false;
+      if (!(await read((updates) => collector.add(this.#options.validate(updates))))) return false;
       this.#collector = collector;
       this.#isAsHeld = true;
       this.#input = undefined;
@@ -170,9 +172,10 @@ export class CalcDriver implements SourceCallbacks {
     });
   }
 
-  onUpdates(updates: readonly Update[]): Promise<void> {
+  onUpdates(received: readonly Update[]): Promise<void> {
     return this.#queue.run(async () => {
       if (this.#stopped) return;
+      const updates = this.#options.validate(received);
       if (this.#input === undefined) {
         this.#collector.add(updates);
         this.#isAsHeld = false;
@@ -225,7 +228,11 @@ export class CalcDriver implements SourceCallbacks {
       parametersOf: felixParametersOf,
       sink: (message) => this.#onMessage(message),
     });
-    const input = parts.filter(parts.tee?.wrap(graph) ?? graph);
+    const next = parts.tee?.wrap(graph) ?? graph;
+    const input: SyncerCallbacks = {
+      onStatusUpdated: (status) => next.onStatusUpdated(status),
+      onUpdates: (updates) => next.onUpdates(updates.map(parts.filter)),
+    };
     void input.onStatusUpdated("resync");
     for (const slice of this.#collector.drain(FEED_SLICE)) {
       this.#feed(input, slice);

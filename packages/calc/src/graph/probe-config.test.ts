@@ -101,7 +101,6 @@ test("the probe takes the FelixConfiguration that selects this node between the 
 });
 
 const encapsulations: readonly [title: string, contents: Update[], env: Record<string, string>, on: string[]][] = [
-  ["an invalid pool", [pool("10.0.0.0/16", { vxlan_mode: 7 as never })], {}, []],
   ["no pools", [], {}, []],
   ["an IPIP pool", [pool("10.0.0.0/16", { ipip_mode: "always" })], {}, ["ipipEnabled"]],
   ["a VXLAN pool", [pool("10.0.0.0/16", { vxlan_mode: "cross-subnet" })], {}, ["vxlanEnabled"]],

@@ -1,5 +1,5 @@
 import { type ConfigLayer, datastoreLayers, type FelixConfig, felixParametersOf } from "@bulrush/config";
-import { type Update, validateV1 } from "@bulrush/model";
+import type { Update } from "@bulrush/model";
 import type { Encapsulation } from "@bulrush/proto";
 import { CalcGraph } from "./calc-graph.ts";
 import type { CalcGraphConfig } from "./config.ts";
@@ -22,7 +22,7 @@ const NO_ENCAPSULATION: Encapsulation = {
   no_encap_needed: false,
 };
 
-/** Extracts a host's settings from the contents of a datastore, before its graph exists. Ignores invalid updates. */
+/** Extracts a host's settings from the contents of a datastore, before its graph exists. The updates must be valid. */
 export function probeSettings(updates: Iterable<Update>, hostname: string): SettingsProbe {
   const inputs = Iterator.from(updates).filter(affectsConfig).toArray();
   const { isReady, layers } = runGraph(inputs, hostname, {});
@@ -87,9 +87,9 @@ function affectsConfig({ key, value }: Update): boolean {
     case "HostConfig":
     case "ReadyFlag":
     case "IPPool":
-      return validateV1(key, value).length === 0;
+      return true;
     case "Resource":
-      return (key.kind === "FelixConfiguration" || key.kind === "Node") && validateV1(key, value).length === 0;
+      return key.kind === "FelixConfiguration" || key.kind === "Node";
     default:
       return false;
   }

@@ -4,8 +4,6 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import {
-  CALICO_V3,
-  formatKey,
   type KubernetesNodeResource,
   type LabelSelector,
   type NetworkSet,
@@ -14,24 +12,22 @@ import {
   type PodResource,
   type Policy,
   type Resource,
+  type WorkloadEndpointResource,
 } from "@bulrush/model";
-import type { DatastoreKind } from "../item/kind.ts";
-import { convertClusterNetworkPolicy } from "../kubernetes/cluster-network-policy.ts";
 import { namespaceSelectorText, podSelectorText } from "../kubernetes/label-selector.ts";
-import { type KubernetesPort, mergePorts } from "../kubernetes/merge-ports.ts";
-import { convertKubernetesPolicy } from "../kubernetes/network-policy.ts";
+import { type KubernetesPort, mergePorts } from "../kubernetes/expand-rule.ts";
 import { convertKubernetesNode } from "../kubernetes/node.ts";
-import { convertPod, isVisiblePod, podEndpointName } from "../kubernetes/pod.ts";
+import { isVisiblePod } from "../kubernetes/pod.ts";
 import { parseProfileName } from "../kubernetes/profile.ts";
 import {
   formatWorkloadName,
-  formatWorkloadPrefix,
   parseWorkloadName,
-  type WorkloadName,
   workloadInterfaceName,
+  type WorkloadName,
 } from "../kubernetes/workload-name.ts";
-import { type Processed, processSafely, type UpdateProcessor } from "../processors/processor.ts";
-import { processorOf } from "../processors/table.ts";
+import { convertResources } from "../store/convert-resources.ts";
+import type { TrackedChange } from "../store/key-tracker.ts";
+import { kvs, run, toV3, tracker } from "../testing/harness.ts";
 
 interface Row {
   readonly row: string;
@@ -50,34 +46,15 @@ function rowsOf(file: string): readonly Row[] {
   return JSON.parse(readFileSync(path, "utf8")) as readonly Row[];
 }
 
-function processor(kind: DatastoreKind, usePodCIDR = false): UpdateProcessor {
-  return processorOf(kind, { usePodCIDR, nodeName: "" });
-}
-
-/** `parts` undefined: deleted. */
-function run(
-  on: UpdateProcessor,
-  kind: DatastoreKind,
-  name: string,
-  parts: { readonly namespace?: string; readonly metadata?: object; readonly [part: string]: unknown } | undefined,
-): Processed {
-  const { namespace = "", metadata, ...rest } = parts ?? {};
-  const resource: Resource = { apiVersion: CALICO_V3, kind, metadata: { name, ...metadata }, ...rest };
-  const value = parts === undefined ? undefined : resource;
-  return processSafely(on, { item: { kind, namespace, name }, value, revision: "1" });
-}
-
-function kvsOf(result: Processed): Record<string, unknown> {
-  return Object.fromEntries(
-    result.outputs.map(({ key, value }) => [formatKey(key), value === undefined ? null : plainValue(value)]),
-  );
+/** Deletions are null, as in the JSON rows. */
+function kvsOf(change: TrackedChange): Record<string, unknown> {
+  return Object.fromEntries(Object.entries(kvs(change)).map(([path, value]) => [path, value ?? null]));
 }
 
 const NAMES: Readonly<Record<string, Call>> = {
   interfaceName: ([namespace, pod, prefixes]: readonly [string, string, string?]) =>
     workloadInterfaceName(namespace, pod, prefixes),
   formatWorkloadName: (input: WorkloadName) => formatWorkloadName(input),
-  formatWorkloadPrefix: (input: Partial<WorkloadName>) => formatWorkloadPrefix(input),
   parseWorkloadName,
   parseProfileName,
   parseKey,
@@ -98,23 +75,20 @@ function podOf({ annotations = {}, metadata = {}, status = {}, ports = [], accou
     metadata: { name: "podA", namespace: "default", annotations, ...metadata },
     spec: { nodeName: "node-1", serviceAccountName: account, containers: [{ ports }] },
     status,
-  };
+  } as PodResource;
 }
 
 /** The v3 endpoint of a pod. Throws what makes it none. */
 function endpointOf(input: PodInput) {
-  const { resource, issues } = convertPod(podOf(input));
+  const { resource, issues } = toV3<WorkloadEndpointResource>(podOf(input));
   if (resource?.spec === undefined) throw new Error(JSON.stringify(issues));
   return { metadata: resource.metadata, spec: resource.spec };
 }
 
 /** The v1 endpoint of a pod, null where there is none. */
 function v1Of(input: PodInput): Record<string, unknown> | null {
-  const pod = podOf(input);
-  const { resource, issues } = convertPod(pod);
-  const item = { kind: "WorkloadEndpoint", namespace: "default", name: podEndpointName(pod) } as const;
-  const result = processSafely(processor("WorkloadEndpoint"), { item, value: resource, revision: "1", issues });
-  return Object.values(kvsOf(result))[0] as Record<string, unknown> | null;
+  const update = convertResources([podOf(input)]).updates.find(({ key }) => key.type === "WorkloadEndpoint");
+  return update?.value ? (plainValue(update.value) as Record<string, unknown>) : null;
 }
 
 const ADDRESS = { status: { podIP: "192.168.0.1" } };
@@ -165,7 +139,7 @@ const KUBERNETES_POLICIES: Readonly<Record<string, Call>> = {
   mergePorts: (input: readonly KubernetesPort[]) => mergePorts(input),
   policy: (spec: object) => {
     const metadata = { name: "test.policy", namespace: "default" };
-    const { resource, issues } = convertKubernetesPolicy({
+    const { resource, issues } = toV3({
       apiVersion: "networking.k8s.io/v1",
       kind: "NetworkPolicy",
       metadata,
@@ -174,7 +148,7 @@ const KUBERNETES_POLICIES: Readonly<Record<string, Call>> = {
     return described(resource, issues);
   },
   clusterPolicy: (spec: object) => {
-    const { resource, issues } = convertClusterNetworkPolicy({
+    const { resource, issues } = toV3({
       apiVersion: "policy.networking.k8s.io/v1alpha2",
       kind: "ClusterNetworkPolicy",
       metadata: { name: "cnp" },
@@ -186,7 +160,7 @@ const KUBERNETES_POLICIES: Readonly<Record<string, Call>> = {
 
 function policyOf(namespace: string, spec: object): Policy {
   const kind = namespace === "" ? "GlobalNetworkPolicy" : "NetworkPolicy";
-  const [output] = run(processor(kind), kind, "p", { namespace, spec }).outputs;
+  const [output] = run(tracker(kind), kind, "p", { namespace, spec }).updates;
   assert.ok(output?.value);
   return output.value as Policy;
 }
@@ -196,48 +170,44 @@ const SELECTORS: Readonly<Record<string, Call>> = {
   source: ({ namespace = "", source }: { readonly namespace?: string; readonly source: object }) =>
     policyOf(namespace, { ingress: [{ action: "Allow", source }] }).inbound_rules[0]?.src_selector ?? "",
   nets: (nets: readonly string[]) => {
-    const [output] = run(processor("GlobalNetworkSet"), "GlobalNetworkSet", "s", { spec: { nets } }).outputs;
+    const [output] = run(tracker("GlobalNetworkSet"), "GlobalNetworkSet", "s", { spec: { nets } }).updates;
     return (output?.value as NetworkSet | undefined)?.nets;
   },
 };
 
 const CLUSTER = { clusterGUID: "g", clusterType: "k8s", calicoVersion: "v", variant: "x", datastoreReady: true };
-const POOL = { cidr: "10.0.0.0/16", node: "n", interfaceName: "eth0" };
+const POOL = { cidr: "10.0.0.0/16" };
 
 const PROCESSORS: Readonly<Record<string, Call>> = {
   parameter: ([field, value]: readonly [string, unknown]) => {
-    const result = run(processor("FelixConfiguration"), "FelixConfiguration", "default", { spec: { [field]: value } });
+    const result = run(tracker("FelixConfiguration"), "FelixConfiguration", "default", { spec: { [field]: value } });
     return Object.values(kvsOf(result))[0];
   },
   clusterInformation: (name: string) =>
-    Object.keys(kvsOf(run(processor("ClusterInformation"), "ClusterInformation", name, { spec: CLUSTER }))).sort(),
+    Object.keys(kvsOf(run(tracker("ClusterInformation"), "ClusterInformation", name, { spec: CLUSTER }))).sort(),
   annotations: (steps: readonly Readonly<Record<string, string>>[]) => {
-    const on = processor("FelixConfiguration");
-    return steps.map((annotations) =>
-      kvsOf(run(on, "FelixConfiguration", "default", { metadata: { annotations }, spec: {} })),
-    );
+    const on = tracker("FelixConfiguration");
+    return steps.map((annotations) => kvsOf(run(on, "FelixConfiguration", "default", { annotations, spec: {} })));
   },
   podNetworks: (steps: readonly (readonly string[])[]) => {
-    const on = processor("Node", true);
+    const on = tracker("Node", true);
     return steps.map((podCIDRs) => {
-      const blocks = run(on, "Node", "n", { spec: {}, status: { podCIDRs } }).outputs.flatMap(({ key, value }) =>
+      const blocks = run(on, "Node", "n", { spec: {}, status: { podCIDRs } }).updates.flatMap(({ key, value }) =>
         key.type === "Block" ? [[key.cidr, (value as { affinity: string } | undefined)?.affinity ?? null]] : [],
       );
       return Object.fromEntries(blocks) as unknown;
     });
   },
-  deleteAfterResync: (kind: "IPPool" | "HostEndpoint") => {
-    const on = processor(kind);
-    run(on, kind, "a", { spec: POOL });
-    on.onSyncerStarting();
-    const { outputs, issues } = run(on, kind, "a", undefined);
-    return { sent: outputs.length, errors: issues.filter(({ severity }) => severity === "error").length };
-  },
   pools: (steps: readonly string[]) => {
-    const on = processor("IPPool");
+    const on = tracker("IPPool");
     return steps.map((step) => {
-      const result = run(on, "IPPool", step.slice(1), step.startsWith("+") ? { spec: POOL } : undefined);
-      return result.outputs.map(({ origin }) => origin?.name);
+      const result = run(
+        on,
+        "IPPool",
+        step.slice(1),
+        step.startsWith("+") ? { spec: POOL, revision: step.slice(1) } : undefined,
+      );
+      return result.updates.map(({ revision }) => revision);
     });
   },
   tunnelAddress: (podCIDR: string) => {
@@ -246,17 +216,12 @@ const PROCESSORS: Readonly<Record<string, Call>> = {
   },
 };
 
-const FILES: readonly (readonly [
-  file: string,
-  section: string,
-  rows: number,
-  calls: Readonly<Record<string, Call>>,
-])[] = [
-  ["names.json", "A", 11, NAMES],
-  ["pods.json", "B", 15, PODS],
-  ["kubernetes-policies.json", "C", 16, KUBERNETES_POLICIES],
-  ["selectors.json", "D", 11, SELECTORS],
-  ["processors.json", "E", 10, PROCESSORS],
+const FILES: readonly (readonly [file: string, calls: Readonly<Record<string, Call>>])[] = [
+  ["names.json", NAMES],
+  ["pods.json", PODS],
+  ["kubernetes-policies.json", KUBERNETES_POLICIES],
+  ["selectors.json", SELECTORS],
+  ["processors.json", PROCESSORS],
 ];
 
 /** Of an object the fields that are wanted. */
@@ -267,12 +232,8 @@ function only(found: unknown, wanted: unknown): unknown {
   return Object.fromEntries(Object.keys(wanted).map((name) => [name, found[name]]));
 }
 
-for (const [file, section, count, calls] of FILES) {
+for (const [file, calls] of FILES) {
   const rows = rowsOf(file);
-  test(`${file} has the rows ${section}1 to ${section}${count}`, () => {
-    const wanted = Array.from({ length: count }, (_, i) => `${section}${i + 1}`);
-    assert.deepEqual([...new Set(rows.map(({ row }) => row))], wanted);
-  });
   for (const { row, call, input, want, error } of rows) {
     test(`${row}: ${call} of ${JSON.stringify(input).slice(0, 100)}`, () => {
       const evaluate = calls[call];

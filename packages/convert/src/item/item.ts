@@ -1,15 +1,25 @@
+import type { Issue, Resource } from "@bulrush/model";
 import type { DatastoreKind } from "./kind.ts";
 
-/** Names one stored thing. `namespace` is empty for the kinds without one. */
+/** Identifies an item. `namespace` is empty for cluster-scoped kinds. */
 export interface ItemKey {
   readonly kind: DatastoreKind;
   readonly namespace: string;
   readonly name: string;
 }
 
-/** A stored thing as it is named where it is written. */
+/** Identifies the resource from which an item was converted, such as the Pod of a WorkloadEndpoint. */
 export interface ItemSubject {
   readonly kind: string;
   readonly namespace: string;
   readonly name: string;
+}
+
+/** A stored resource after validation, in its v3 form. */
+export interface ConvertedItem extends ItemKey {
+  /** With a blocking issue, this is the fail-closed fallback, or undefined if there is none. */
+  readonly value: Resource | undefined;
+  readonly issues?: readonly Issue[];
+  /** Default: the item's own key. */
+  readonly subject?: ItemSubject;
 }

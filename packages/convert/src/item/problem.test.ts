@@ -9,11 +9,11 @@ test("formatProblem() is one line that does nothing to a terminal, whatever the 
     source: { file: "a\u001b[2J.yaml", document: 1, line: 3 },
     kind: "Tier",
     name: "o\rdd",
-    field: "spec.\u001b[31m\nfoo",
+    path: ["spec", "\u001b[31m\nfoo"],
     effect: "ignored",
   });
   assert.equal(
     problem,
-    String.raw`a\u001b[2J.yaml:3: Tier o\u000ddd: spec.\u001b[31m\u000afoo: Cannot parse, found "\u000a"; ignored`,
+    String.raw`a\u001b[2J.yaml:3: Tier o\u000ddd: spec[\u001b[31m\u000afoo]: Cannot parse, found "\u000a"; ignored`,
   );
 });

@@ -1,4 +1,6 @@
 import { printable } from "@bulrush/base";
+import { type FieldPath, formatPath, type Issue } from "@bulrush/model";
+import type { ItemSubject } from "./item.ts";
 
 /** Where in the input something stands. */
 export interface SourcePosition {
@@ -10,28 +12,35 @@ export interface SourcePosition {
   readonly line: number;
 }
 
-/**
- * "error": something is left out or stands in its last good form. "warning": surely not meant, but it counts as
- * written.
- */
-export type ProblemSeverity = "error" | "warning";
-
-/** Something wrong with stored data, in words for its owner. It stays listed until it is mended. */
-export interface Problem {
-  readonly severity: ProblemSeverity;
-  /** A sentence start without a full stop; does not repeat the position. */
-  readonly message: string;
+/** An issue with its location in the datastore. `path` is absent if the issue concerns a file rather than a field. */
+export interface Problem extends Omit<Issue, "path"> {
+  readonly path?: FieldPath;
   readonly source?: SourcePosition;
   /** As written in the manifest, where known. */
   readonly kind?: string;
   readonly namespace?: string;
   readonly name?: string;
-  /** Dotted path with indexes: `spec.ingress[0].source.nets[1]`. */
-  readonly field?: string;
   /** What was done about it: "kept the last good contents", "ignored". */
   readonly effect?: string;
   /** Since when it is so, clock milliseconds, where somebody has watched it. */
   readonly sinceMs?: number;
+}
+
+/** Attaches an issue to the resource in which it was found. */
+export function problemOf(
+  { kind, namespace, name }: ItemSubject,
+  issue: Issue,
+  source?: SourcePosition,
+  effect?: string,
+): Problem {
+  return {
+    ...issue,
+    kind,
+    ...(namespace && { namespace }),
+    name,
+    ...(source && { source }),
+    ...(effect && { effect }),
+  };
 }
 
 /** One line, whatever the input holds: `policies/web.yaml:12 (document 2): NetworkPolicy shop/web: spec.order: ...`. */
@@ -46,7 +55,7 @@ export function formatProblem(problem: Problem): string {
     const name = problem.name ?? "";
     parts.push(`${problem.kind} ${problem.namespace ? `${problem.namespace}/` : ""}${name}`.trim());
   }
-  if (problem.field !== undefined) parts.push(problem.field);
+  if (problem.path?.length) parts.push(formatPath(problem.path));
   parts.push(problem.effect === undefined ? problem.message : `${problem.message}; ${problem.effect}`);
   return printable(parts.join(": "));
 }

@@ -1,4 +1,4 @@
-import { kindFacts, type Resource } from "@bulrush/model";
+import { kindFacts, type Resource, type ResourceMetadata } from "@bulrush/model";
 import type { SourcePosition } from "./problem.ts";
 
 /** One object of a manifest, with the defaults that an API server would have set. */
@@ -31,4 +31,14 @@ export function resourceIdOf({ apiVersion, kind, metadata }: Resource): Resource
   const facts = kindFacts(apiVersion, kind);
   const namespace = facts?.namespaced === true ? (metadata.namespace ?? "") || "default" : "";
   return { apiVersion: facts?.apiVersion ?? apiVersion, kind, namespace, name: metadata.name };
+}
+
+/** The metadata that a v3 resource inherits from the Kubernetes resource from which it is converted. */
+export function derivedMetadata({ metadata }: Resource, name: string): ResourceMetadata {
+  return {
+    name,
+    ...(metadata.uid !== undefined && { uid: metadata.uid }),
+    ...(metadata.resourceVersion !== undefined && { resourceVersion: metadata.resourceVersion }),
+    ...(metadata.creationTimestamp !== undefined && { creationTimestamp: metadata.creationTimestamp }),
+  };
 }

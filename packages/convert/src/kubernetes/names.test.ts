@@ -2,9 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { formatKey, parseKey } from "@bulrush/model";
 import fc from "fast-check";
-import { cidrOfName } from "../processors/raw-processor.ts";
 import { parseProfileName } from "./profile.ts";
-import { formatWorkloadName, formatWorkloadPrefix, parseWorkloadName, workloadInterfaceName } from "./workload-name.ts";
+import { formatWorkloadName, parseWorkloadName, workloadInterfaceName } from "./workload-name.ts";
 
 test("workloadInterfaceName() hashes namespace and pod after the first prefix", () => {
   assert.equal(workloadInterfaceName("default", "podA"), "cali7f94ce7c295");
@@ -22,10 +21,6 @@ test("formatWorkloadName() names the part that is missing", () => {
   const name = { node: "node-1", orchestrator: "k8s", workload: "", endpoint: "eth0" };
   assert.throws(() => formatWorkloadName(name), /The pod of a workload endpoint/);
   assert.throws(() => formatWorkloadName({ ...name, workload: "-x" }), /The pod/);
-});
-
-test("formatWorkloadPrefix() ends after the last part that is given", () => {
-  assert.equal(formatWorkloadPrefix({ node: "node-1", orchestrator: "k8s" }), "node--1-k8s-");
 });
 
 test("parseWorkloadName() wants four parts", () => {
@@ -49,13 +44,6 @@ test("parseProfileName() tells namespaces from service accounts", () => {
   assert.deepEqual(parseProfileName("kns.default"), { namespace: "default" });
   assert.deepEqual(parseProfileName("ksa.default.test.foo"), { namespace: "default", serviceAccount: "test.foo" });
   assert.equal(parseProfileName("other"), undefined);
-});
-
-test("cidrOfName() reads the names of blocks", () => {
-  assert.equal(cidrOfName("10-0-128-0-17"), "10.0.128.0/17");
-  assert.equal(cidrOfName("fd00-10---122"), "fd00:10::/122");
-  assert.equal(cidrOfName("x"), undefined);
-  assert.equal(cidrOfName("foo-bar"), undefined);
 });
 
 test("parseKey() reads pool and policy paths", () => {

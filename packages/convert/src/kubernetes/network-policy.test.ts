@@ -1,22 +1,22 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { NetworkPolicySpec, RuleSpec } from "@bulrush/model";
+import type { NetworkPolicyResource, NetworkPolicySpec, RuleSpec } from "@bulrush/model";
+import { fieldsOf, toV3 } from "../testing/harness.ts";
 import { namespaceSelectorText, podSelectorText } from "./label-selector.ts";
-import { type KubernetesPort, mergePorts } from "./merge-ports.ts";
-import { convertKubernetesPolicy } from "./network-policy.ts";
+import { type KubernetesPort, mergePorts } from "./expand-rule.ts";
 
 const PODS = "projectcalico.org/orchestrator == 'k8s'";
 
 function convert(spec: unknown): { spec: NetworkPolicySpec; fields: readonly string[] } {
-  const { resource, issues } = convertKubernetesPolicy({
+  const { resource, issues } = toV3<NetworkPolicyResource>({
     apiVersion: "networking.k8s.io/v1",
     kind: "NetworkPolicy",
     metadata: { name: "test.policy", namespace: "shop", annotations: { a: "b" } },
     spec,
   });
-  assert.deepEqual(resource.metadata, { name: "test.policy", namespace: "shop" });
+  assert.deepEqual(resource?.metadata, { name: "test.policy", namespace: "shop" });
   assert.ok(resource.spec);
-  return { spec: resource.spec, fields: issues.map((issue) => issue.field) };
+  return { spec: resource.spec, fields: fieldsOf(issues) };
 }
 
 function ingressOf(rule: unknown): readonly RuleSpec[] {
@@ -25,7 +25,7 @@ function ingressOf(rule: unknown): readonly RuleSpec[] {
   return spec.ingress ?? [];
 }
 
-test("convertKubernetesPolicy() puts the policy into the tier default, order 1000", () => {
+test("puts the policy into the tier default, order 1000", () => {
   assert.deepEqual(convert({ podSelector: {}, ingress: [{}] }).spec, {
     tier: "default",
     order: 1000,
@@ -85,13 +85,13 @@ for (const [ports, want] of MERGES) {
   test(`mergePorts() makes ${JSON.stringify(want)}`, () => assert.deepEqual(mergePorts(ports), want));
 }
 
-test("convertKubernetesPolicy() takes a port entry without a number as all ports of TCP", () => {
+test("takes a port entry without a number as all ports of TCP", () => {
   const [rule, ...others] = ingressOf({ ports: [{ port: 80 }, {}] });
   assert.deepEqual(rule, { action: "Allow", protocol: "TCP", source: {}, destination: {} });
   assert.deepEqual(others, []);
 });
 
-test("convertKubernetesPolicy() makes one rule for each protocol and peer", () => {
+test("makes one rule for each protocol and peer", () => {
   const from = [{ podSelector: { matchLabels: { a: "1" } } }, { namespaceSelector: {} }];
   const ports = [{ port: 53, protocol: "UDP" }, { port: 80, endPort: 90 }, { port: "http" }];
   const selectors = [`${PODS} && a == '1'`, PODS];
@@ -106,19 +106,19 @@ test("convertKubernetesPolicy() makes one rule for each protocol and peer", () =
   );
 });
 
-test("convertKubernetesPolicy() puts egress peers and ports on the destination", () => {
+test("puts egress peers and ports on the destination", () => {
   const { spec } = convert({ egress: [{ to: [{ ipBlock: { cidr: "10.1.2.3/8" } }], ports: [{ port: 1 }] }] });
   assert.deepEqual(spec.types, ["Ingress", "Egress"]);
   const destination = { nets: ["10.0.0.0/8"], ports: [1] };
   assert.deepEqual(spec.egress, [{ action: "Allow", protocol: "TCP", destination }]);
 });
 
-test("convertKubernetesPolicy() masks exceptions", () => {
+test("masks exceptions", () => {
   const [rule] = ingressOf({ from: [{ ipBlock: { cidr: "10.0.0.0/8", except: ["10.1.1.1/16"] } }] });
   assert.deepEqual(rule?.source, { nets: ["10.0.0.0/8"], notNets: ["10.1.0.0/16"] });
 });
 
-test("convertKubernetesPolicy() names the types in one order", () => {
+test("names the types in one order", () => {
   assert.deepEqual(convert({ policyTypes: ["Egress", "Ingress"] }).spec.types, ["Ingress", "Egress"]);
   assert.deepEqual(convert({}).spec.types, ["Ingress"]);
   const isolated = convert({ policyTypes: ["Ingress"] }).spec;
@@ -187,7 +187,7 @@ const BAD_RULES: readonly (readonly [what: string, rule: unknown, field: string]
 ];
 
 for (const [what, rule, field] of BAD_RULES) {
-  test(`convertKubernetesPolicy() drops a rule with ${what} and keeps the others`, () => {
+  test(`drops a rule with ${what} and keeps the others`, () => {
     const { spec, fields } = convert({ ingress: [rule, { ports: [{ port: 80 }] }] });
     assert.ok(fields.includes(field), fields.join(" "));
     assert.deepEqual(
@@ -197,7 +197,7 @@ for (const [what, rule, field] of BAD_RULES) {
   });
 }
 
-test("convertKubernetesPolicy() isolates the namespace when it cannot tell which pods are meant", () => {
+test("isolates the namespace when it cannot tell which pods are meant", () => {
   for (const bad of [
     { podSelector: { matchLabels: { a: 1 } }, ingress: [{}] },
     { podSelectr: {}, ingress: [{}] },
@@ -205,18 +205,18 @@ test("convertKubernetesPolicy() isolates the namespace when it cannot tell which
   ]) {
     const { spec, fields } = convert(bad);
     assert.equal(fields.length, 1);
-    assert.equal(spec.selector, "");
+    assert.equal(spec.selector, PODS);
     assert.deepEqual(spec.ingress, []);
     assert.ok(spec.types?.includes("Ingress"));
   }
 });
 
-test("convertKubernetesPolicy() takes unreadable types as both", () => {
+test("takes unreadable types as both", () => {
   const { spec } = convert({ policyTypes: ["Inbound"], ingress: [{}] });
   assert.deepEqual([spec.types, spec.ingress], [["Ingress", "Egress"], []]);
 });
 
-test("convertKubernetesPolicy() takes both directions where it does not know a field", () => {
+test("takes both directions where it does not know a field", () => {
   const { spec, fields } = convert({ podSelector: {}, policyTypes: ["Ingress"], a: 1 });
   assert.deepEqual(fields, ["spec.a"]);
   assert.deepEqual(spec.types, ["Ingress", "Egress"]);

@@ -2,6 +2,7 @@ import { containsAddress, formatAddress, parseAddress, parseCidr } from "@bulrus
 import {
   CALICO_V3,
   isObject,
+  type Issue,
   isWireguardKey,
   type KubernetesNodeResource,
   type NodeAddressSpec,
@@ -9,24 +10,23 @@ import {
   type NodeResource,
   type NodeSpec,
   parseAsNumber,
+  warningAt,
 } from "@bulrush/model";
-import type { ItemIssue } from "../item/item-issue.ts";
-import { warningAt } from "../item/issue.ts";
-import type { Converted } from "./network-policy.ts";
+import { derivedMetadata } from "../item/resource.ts";
 
 const PREFIX = "projectcalico.org/";
 
 export interface NodeConversionOptions {
   /** Tunnel addresses come from the node's pod CIDR where no annotation names one. */
-  readonly usePodCIDR: boolean;
+  readonly usePodCIDR?: boolean;
 }
 
 /** A Kubernetes Node as a v3 Node. The Calico fields are kept in annotations; one that is no good is left out. */
 export function convertKubernetesNode(
   node: KubernetesNodeResource,
   { usePodCIDR }: NodeConversionOptions,
-): Converted<NodeResource> {
-  const issues: ItemIssue[] = [];
+): { resource: NodeResource; issues: readonly Issue[] } {
+  const issues: Issue[] = [];
   const { metadata } = node;
   const read = annotationReader(metadata.annotations ?? {}, issues);
   const podCIDRs = podCidrsOf(node);
@@ -52,9 +52,9 @@ export function convertKubernetesNode(
   const spec = defined<NodeSpec>({
     bgp: filled(bgp),
     ipv4VXLANTunnelAddr: read("IPv4VXLANTunnelAddr", familyAddress(4)),
-    vxlanTunnelMACAddr: read("VXLANTunnelMACAddr", anyText),
+    vxlanTunnelMACAddr: read("VXLANTunnelMACAddr", macAddress),
     ipv6VXLANTunnelAddr: read("IPv6VXLANTunnelAddr", familyAddress(6)),
-    vxlanTunnelMACAddrV6: read("VXLANTunnelMACAddrV6", anyText),
+    vxlanTunnelMACAddrV6: read("VXLANTunnelMACAddrV6", macAddress),
     wireguard: filled(wireguard),
     interfaces: interfacesOf(metadata.annotations?.[`${PREFIX}Interfaces`], issues),
     orchRefs: [{ nodeName: metadata.name, orchestrator: "k8s" }],
@@ -69,10 +69,7 @@ export function convertKubernetesNode(
     apiVersion: CALICO_V3,
     kind: "Node",
     metadata: {
-      name: metadata.name,
-      ...(metadata.uid !== undefined && { uid: metadata.uid }),
-      ...(metadata.resourceVersion !== undefined && { resourceVersion: metadata.resourceVersion }),
-      ...(metadata.creationTimestamp !== undefined && { creationTimestamp: metadata.creationTimestamp }),
+      ...derivedMetadata(node, metadata.name),
       labels: labelsOf(metadata.annotations?.[`${PREFIX}labels`], metadata.labels, issues),
       ...(metadata.annotations !== undefined && { annotations: metadata.annotations }),
     },
@@ -85,7 +82,7 @@ export function convertKubernetesNode(
 /** Reads a value, or undefined if it is no good. */
 type Read = (text: string) => string | undefined;
 
-const anyText: Read = (text) => text;
+const macAddress: Read = (text) => (/^[0-9a-f]{2}(?::[0-9a-f]{2}){5}$/i.test(text) ? text : undefined);
 
 const wireguardKey: Read = (text) => (isWireguardKey(text) ? text : undefined);
 
@@ -103,13 +100,13 @@ function familyAddress(family: 4 | 6): Read {
 
 const asNumber: Read = (text) => parseAsNumber(text)?.toString();
 
-function annotationReader(annotations: Readonly<Record<string, string>>, issues: ItemIssue[]) {
+function annotationReader(annotations: Readonly<Record<string, string>>, issues: Issue[]) {
   return (name: string, read: Read): string | undefined => {
     const text = annotations[PREFIX + name];
     if (text === undefined || text === "") return undefined;
     const value = read(text);
     if (value === undefined)
-      issues.push(warningAt(`metadata.annotations.${PREFIX}${name}`, `Not usable: "${text}"; left out`));
+      issues.push(warningAt(["metadata", "annotations", `${PREFIX}${name}`], `Not usable: "${text}"; left out`));
     return value;
   };
 }
@@ -155,7 +152,7 @@ function addressesOf(node: KubernetesNodeResource, bgp: readonly (string | undef
 }
 
 /** The host's interfaces, which its agent writes as a JSON list. */
-function interfacesOf(annotation: string | undefined, issues: ItemIssue[]): NodeSpec["interfaces"] {
+function interfacesOf(annotation: string | undefined, issues: Issue[]): NodeSpec["interfaces"] {
   if (annotation === undefined || annotation === "") return undefined;
   try {
     const list: unknown = JSON.parse(annotation);
@@ -163,7 +160,7 @@ function interfacesOf(annotation: string | undefined, issues: ItemIssue[]): Node
   } catch {
     // Named below.
   }
-  issues.push(warningAt(`metadata.annotations.${PREFIX}Interfaces`, "Not a JSON list of interfaces; left out"));
+  issues.push(warningAt(["metadata", "annotations", `${PREFIX}Interfaces`], "Not a JSON list of interfaces; left out"));
   return undefined;
 }
 
@@ -179,7 +176,7 @@ function isInterface(value: unknown): value is Interface {
 function labelsOf(
   annotation: string | undefined,
   labels: Readonly<Record<string, string>> = {},
-  issues: ItemIssue[],
+  issues: Issue[],
 ): Readonly<Record<string, string>> {
   if (annotation === undefined) return labels;
   try {
@@ -189,6 +186,6 @@ function labelsOf(
   } catch {
     // Named below.
   }
-  issues.push(warningAt(`metadata.annotations.${PREFIX}labels`, "Not a JSON object of strings; left out"));
+  issues.push(warningAt(["metadata", "annotations", `${PREFIX}labels`], "Not a JSON object of strings; left out"));
   return labels;
 }

@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { PodResource, PodSpec, PodStatus, WorkloadEndpointSpec } from "@bulrush/model";
-import { workloadEndpointProcessor } from "../processors/workload-endpoint-processor.ts";
-import { convertPod, isFinishedPod, isVisiblePod, podEndpointName } from "./pod.ts";
+import type { PodResource, PodSpec, PodStatus, WorkloadEndpointResource, WorkloadEndpointSpec } from "@bulrush/model";
+import { convertResources } from "../store/convert-resources.ts";
+import { toV3 } from "../testing/harness.ts";
+import { convertPod, isFinishedPod, isVisiblePod } from "./pod.ts";
 
 interface PodParts {
   readonly annotations?: Readonly<Record<string, string>>;
@@ -25,7 +26,7 @@ function pod({ annotations = {}, metadata = {}, spec = {}, status = {} }: PodPar
 }
 
 function specOf(parts: PodParts): WorkloadEndpointSpec {
-  const { resource, issues } = convertPod(pod(parts));
+  const { resource, issues } = toV3<WorkloadEndpointResource>(pod(parts));
   assert.ok(resource?.spec, JSON.stringify(issues));
   return resource.spec;
 }
@@ -38,11 +39,8 @@ function labelsOf(parts: PodParts): ReadonlyMap<string, string> {
 
 /** The v1 value, or undefined where there is no endpoint. */
 function v1Of(parts: PodParts): Record<string, unknown> | undefined {
-  const { resource, issues } = convertPod(pod(parts));
-  const item = { kind: "WorkloadEndpoint", namespace: "shop", name: podEndpointName(pod(parts)) } as const;
-  const [output] = workloadEndpointProcessor().process({ item, value: resource, revision: "1", issues }).outputs;
-  assert.equal(output?.key.type, "WorkloadEndpoint");
-  return output.value as Record<string, unknown> | undefined;
+  const update = convertResources([pod(parts)]).updates.find(({ key }) => key.type === "WorkloadEndpoint");
+  return update?.value as Record<string, unknown> | undefined;
 }
 
 const DELETED = { deletionTimestamp: "2026-01-01T00:00:00Z" };
@@ -150,7 +148,7 @@ test("convertPod() keeps ports with a name or on the host; v1 has only the named
   const parts: PodParts = {
     status: POD_IP,
     spec: {
-      containers: [{ ports }],
+      containers: [{ ports: ports as never }],
       initContainers: [{ ports: [{ containerPort: 90, name: "init", protocol: "SCTP" }] }],
     },
   };
@@ -192,7 +190,7 @@ for (const [what, parts] of [
   ["a name that no endpoint can have", { metadata: { name: "web-" }, status: POD_IP }],
 ] as const) {
   test(`convertPod() refuses ${what}`, () => {
-    const { resource, issues } = convertPod(pod(parts));
+    const { resource, issues } = toV3<WorkloadEndpointResource>(pod(parts));
     assert.equal(resource, undefined);
     assert.equal(issues.length, 1);
     assert.equal(issues[0]?.severity, "error");
@@ -203,7 +201,7 @@ test("convertPod() leaves a service account that is no label value to v1", () =>
   const serviceAccountName = "a".repeat(63);
   const parts: PodParts = { spec: { serviceAccountName }, status: POD_IP };
   const label = "projectcalico.org/serviceaccount";
-  assert.equal(convertPod(pod(parts)).resource?.metadata.labels?.[label], undefined);
+  assert.equal(toV3<WorkloadEndpointResource>(pod(parts)).resource?.metadata.labels?.[label], undefined);
   assert.equal(labelsOf(parts).get(label), serviceAccountName);
 });
 

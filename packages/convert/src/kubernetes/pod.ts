@@ -2,7 +2,9 @@ import { canonicalCidr, type Cidr, cidrOf, formatCidr, parseAddress, parseCidr, 
 import {
   CALICO_V3,
   type EndpointPortSpec,
-  isObject,
+  errorAt,
+  type FieldPath,
+  type Issue,
   NAMESPACE_LABEL,
   NAMESPACE_PROFILE_PREFIX,
   type NatSpec,
@@ -14,9 +16,6 @@ import {
   type WorkloadEndpointResource,
   type WorkloadEndpointSpec,
 } from "@bulrush/model";
-import type { ItemIssue } from "../item/item-issue.ts";
-import { messageOf } from "@bulrush/base";
-import { errorAt } from "../item/issue.ts";
 import { qosControlsOf } from "./qos.ts";
 import { formatWorkloadName, workloadInterfaceName } from "./workload-name.ts";
 
@@ -44,7 +43,7 @@ export interface PodConversionOptions {
 /** `resource` undefined: the pod cannot be converted, `issues` say why. */
 export interface ConvertedPod {
   readonly resource: WorkloadEndpointResource | undefined;
-  readonly issues: readonly ItemIssue[];
+  readonly issues: readonly Issue[];
 }
 
 /**
@@ -55,7 +54,7 @@ export function isVisiblePod({ spec }: PodResource): boolean {
   return typeof spec?.nodeName === "string" && spec.nodeName !== "" && spec.hostNetwork !== true;
 }
 
-/** The name of a visible pod's workload endpoint. Throws DATASTORE_MALFORMED. */
+/** The name of a visible pod's workload endpoint. Throws a RangeError for a malformed pod or node name. */
 export function podEndpointName(pod: PodResource): string {
   return formatWorkloadName({
     node: pod.spec?.nodeName ?? "",
@@ -78,20 +77,20 @@ export function isFinishedPod({ metadata, status }: PodResource): boolean {
 
 /** A visible pod as a workload endpoint. */
 export function convertPod(pod: PodResource, options: PodConversionOptions = {}): ConvertedPod {
-  const issues: ItemIssue[] = [];
+  const issues: Issue[] = [];
   try {
     return { resource: convert(pod, options, issues), issues };
   } catch (error) {
-    const issue = error instanceof Unusable ? error.issue : errorAt("", messageOf(error));
-    return { resource: undefined, issues: [...issues, issue] };
+    if (!(error instanceof Unusable)) throw error;
+    return { resource: undefined, issues: [...issues, error.issue] };
   }
 }
 
 /** Carries an issue out of the conversion. */
 class Unusable extends Error {
-  readonly issue: ItemIssue;
+  readonly issue: Issue;
 
-  constructor(field: string, message: string) {
+  constructor(field: FieldPath, message: string) {
     super(message);
     this.issue = errorAt(field, message);
   }
@@ -103,7 +102,7 @@ type Writable<T> = { -readonly [K in keyof T]: T[K] };
  * Runs for every pod of a cluster. Fields are set one by one where they are there: an object literal with a conditional
  * spread for each took three times as long.
  */
-function convert(pod: PodResource, options: PodConversionOptions, issues: ItemIssue[]): WorkloadEndpointResource {
+function convert(pod: PodResource, options: PodConversionOptions, issues: Issue[]): WorkloadEndpointResource {
   const { metadata, spec = {} } = pod;
   const namespace = metadata.namespace ?? "";
   const annotations = metadata.annotations ?? {};
@@ -175,12 +174,12 @@ function listed(text: string | undefined): readonly string[] {
 const NO_TEXTS: readonly string[] = [];
 
 /** The sources of a pod's addresses in the order in which they count. */
-const ADDRESS_SOURCES: readonly (readonly [field: string, read: (pod: PodResource) => readonly string[]])[] = [
-  ["status.podIPs", ({ status }) => (status?.podIPs ?? []).map(({ ip }) => ip ?? "").filter((ip) => ip !== "")],
-  ["status.podIP", ({ status }) => listed(status?.podIP)],
+const ADDRESS_SOURCES: readonly (readonly [field: FieldPath, read: (pod: PodResource) => readonly string[]])[] = [
+  [["status", "podIPs"], ({ status }) => (status?.podIPs ?? []).map(({ ip }) => ip ?? "").filter((ip) => ip !== "")],
+  [["status", "podIP"], ({ status }) => listed(status?.podIP)],
   ...[ANNOTATIONS.podIPs, ANNOTATIONS.podIP, ANNOTATIONS.awsPodIPs].map(
-    (name): readonly [string, (pod: PodResource) => readonly string[]] => [
-      `metadata.annotations.${name}`,
+    (name): readonly [FieldPath, (pod: PodResource) => readonly string[]] => [
+      ["metadata", "annotations", name],
       ({ metadata }) => listed(metadata.annotations?.[name]),
     ],
   ),
@@ -209,7 +208,7 @@ function jsonStrings(field: string, text: string | undefined): readonly string[]
   } catch {
     // Named below.
   }
-  throw new Unusable(`metadata.annotations.${field}`, `Expected a JSON list of strings, found ${text.slice(0, 60)}`);
+  throw new Unusable(["metadata", "annotations", field], `Expected a JSON list of strings, found ${text.slice(0, 60)}`);
 }
 
 /** Each floating address to the pod's own address of its family. */
@@ -217,7 +216,7 @@ function natsOf(text: string | undefined, networks: readonly Cidr[]): readonly N
   const out: NatSpec[] = [];
   for (const external of jsonStrings(ANNOTATIONS.floatingIPs, text)) {
     const address = parseAddress(external);
-    const field = `metadata.annotations.${ANNOTATIONS.floatingIPs}`;
+    const field = ["metadata", "annotations", ANNOTATIONS.floatingIPs];
     if (address === undefined) throw new Unusable(field, `Expected an address, found "${external}"`);
     const own = networks.find((network) => network.family === address.family);
     if (own === undefined) continue;
@@ -232,43 +231,25 @@ function prefixesOf(text: string | undefined): readonly string[] {
     const cidr = canonicalCidr(prefix);
     if (cidr === undefined)
       throw new Unusable(
-        `metadata.annotations.${ANNOTATIONS.allowedSourcePrefixes}`,
+        ["metadata", "annotations", ANNOTATIONS.allowedSourcePrefixes],
         `Expected a CIDR, found ${JSON.stringify(prefix)}`,
       );
     return cidr;
   });
 }
 
-const PROTOCOLS: ReadonlySet<string> = new Set(["TCP", "UDP", "SCTP"]);
-
-/** The ports that something can refer to: by name, or on the host. */
+/** Returns the container ports that have a name or a host port. */
 function portsOf({ spec }: PodResource): readonly EndpointPortSpec[] {
   const out: EndpointPortSpec[] = [];
-  for (const containers of [spec?.containers, spec?.initContainers]) {
-    for (const container of containers ?? []) {
-      const ports: unknown = container?.ports;
-      if (!Array.isArray(ports)) continue;
-      for (const port of ports as unknown[]) {
-        const read = portOf(port);
-        if (read !== undefined) out.push(read);
-      }
+  for (const container of [...(spec?.containers ?? []), ...(spec?.initContainers ?? [])]) {
+    for (const { name, protocol, containerPort, hostPort, hostIP } of container.ports ?? []) {
+      if (!containerPort || !(name || hostPort)) continue;
+      const port: Writable<EndpointPortSpec> = { protocol: protocol || "TCP", port: containerPort };
+      if (name) port.name = name;
+      if (hostPort) port.hostPort = hostPort;
+      if (hostIP) port.hostIP = hostIP;
+      out.push(port);
     }
   }
   return out;
-}
-
-function portOf(value: unknown): EndpointPortSpec | undefined {
-  if (!isObject(value)) return undefined;
-  const { name, containerPort, hostPort, hostIP } = value;
-  const protocol = value["protocol"] || "TCP";
-  if (typeof containerPort !== "number" || containerPort === 0) return undefined;
-  if (typeof protocol !== "string" || !PROTOCOLS.has(protocol)) return undefined;
-  const isNamed = typeof name === "string" && name !== "";
-  const isOnHost = typeof hostPort === "number" && hostPort !== 0;
-  if (!isNamed && !isOnHost) return undefined;
-  const port: Writable<EndpointPortSpec> = { protocol, port: containerPort };
-  if (isNamed) port.name = name;
-  if (isOnHost) port.hostPort = hostPort;
-  if (typeof hostIP === "string" && hostIP !== "") port.hostIP = hostIP;
-  return port;
 }

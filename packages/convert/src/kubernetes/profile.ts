@@ -5,10 +5,10 @@ import {
   NAMESPACE_PROFILE_PREFIX,
   type ProfileResource,
   type Resource,
-  type ResourceMetadata,
   SERVICE_ACCOUNT_LABEL_PREFIX,
   SERVICE_ACCOUNT_PROFILE_PREFIX,
 } from "@bulrush/model";
+import { derivedMetadata } from "../item/resource.ts";
 
 /** What a profile of the name is made from, or undefined for a name that is neither. */
 export function parseProfileName(
@@ -22,13 +22,11 @@ export function parseProfileName(
   return namespace === "" ? undefined : { namespace, serviceAccount };
 }
 
-function metadataOf(name: string, { metadata }: Resource): ResourceMetadata {
-  return {
-    name,
-    ...(metadata.uid !== undefined && { uid: metadata.uid }),
-    ...(metadata.resourceVersion !== undefined && { resourceVersion: metadata.resourceVersion }),
-    ...(metadata.creationTimestamp !== undefined && { creationTimestamp: metadata.creationTimestamp }),
-  };
+/** The name of the profile of a Namespace or ServiceAccount. */
+export function profileName({ kind, metadata: { namespace = "", name } }: Resource): string {
+  return kind === "Namespace"
+    ? NAMESPACE_PROFILE_PREFIX + name
+    : `${SERVICE_ACCOUNT_PROFILE_PREFIX}${namespace}.${name}`;
 }
 
 /** The labels of a resource under a prefix, and its name as one more. */
@@ -42,7 +40,7 @@ export function convertNamespace(namespace: Resource): ProfileResource {
   return {
     apiVersion: CALICO_V3,
     kind: "Profile",
-    metadata: metadataOf(NAMESPACE_PROFILE_PREFIX + namespace.metadata.name, namespace),
+    metadata: derivedMetadata(namespace, profileName(namespace)),
     spec: {
       ingress: [{ action: "Allow" }],
       egress: [{ action: "Allow" }],
@@ -53,11 +51,10 @@ export function convertNamespace(namespace: Resource): ProfileResource {
 
 /** A ServiceAccount as the profile of the pods that run under it: its labels only. */
 export function convertServiceAccount(account: Resource): ProfileResource {
-  const { namespace = "", name } = account.metadata;
   return {
     apiVersion: CALICO_V3,
     kind: "Profile",
-    metadata: metadataOf(`${SERVICE_ACCOUNT_PROFILE_PREFIX}${namespace}.${name}`, account),
+    metadata: derivedMetadata(account, profileName(account)),
     spec: { labelsToApply: prefixed(SERVICE_ACCOUNT_LABEL_PREFIX, account) },
   };
 }

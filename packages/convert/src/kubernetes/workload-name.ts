@@ -26,16 +26,6 @@ export function formatWorkloadName({ node, orchestrator, workload, endpoint }: W
   return `${escaped(node, "node")}-${escaped(orchestrator, "orchestrator")}-${escaped(workload, what)}-${escaped(endpoint, "endpoint")}`;
 }
 
-/** How the names of all endpoints begin that have these first parts: each part, and a dash after it. */
-export function formatWorkloadPrefix({ node, orchestrator, workload }: Partial<WorkloadName>): string {
-  let prefix = "";
-  for (const [what, part] of Object.entries({ node, orchestrator, workload })) {
-    if (part === undefined || part === "") break;
-    prefix += `${escaped(part, what)}-`;
-  }
-  return prefix;
-}
-
 /**
  * The parts of a name, or undefined if it has not exactly four. The endpoint may be empty: that is how the names of all
  * endpoints of one pod begin.

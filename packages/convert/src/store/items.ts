@@ -1,8 +1,8 @@
-import type { Resource } from "@bulrush/model";
-import type { Problem, SourcePosition } from "../item/problem.ts";
+import { errorAt, type Resource } from "@bulrush/model";
+import { type Problem, problemOf, type SourcePosition } from "../item/problem.ts";
 import { builtInResources } from "./built-in.ts";
 import type { PlacedResource } from "../item/resource.ts";
-import type { ConvertedItem } from "./to-item.ts";
+import type { ConvertedItem } from "../item/item.ts";
 import { undeclaredNamespaces } from "./undeclared.ts";
 
 export interface PlacedItem {
@@ -13,6 +13,8 @@ export interface PlacedItem {
 export interface StoreItems {
   /** No two of one kind, namespace and name. */
   readonly items: readonly PlacedItem[];
+  /** Resources that have no item, such as host-networked pods. */
+  readonly unlisted: readonly PlacedResource[];
   readonly problems: readonly Problem[];
 }
 
@@ -27,9 +29,14 @@ export function storeItems(
 ): StoreItems {
   const byKey = new Map<string, PlacedItem>();
   const problems: Problem[] = [...undeclaredNamespaces(resources)];
-  for (const { resource, source } of resources) {
+  const unlisted: PlacedResource[] = [];
+  for (const entry of resources) {
+    const { resource, source } = entry;
     const item = convert(resource);
-    if (item === undefined) continue;
+    if (item === undefined) {
+      unlisted.push(entry);
+      continue;
+    }
     const key = keyOf(item);
     const first = byKey.get(key);
     if (first === undefined) byKey.set(key, { item, source });
@@ -39,7 +46,7 @@ export function storeItems(
     const item = convert(resource);
     if (item !== undefined && !byKey.has(keyOf(item))) byKey.set(keyOf(item), { item, source: undefined });
   }
-  return { items: [...byKey.values()], problems };
+  return { items: [...byKey.values()], unlisted, problems };
 }
 
 function keyOf({ kind, namespace, name }: ConvertedItem): string {
@@ -47,15 +54,7 @@ function keyOf({ kind, namespace, name }: ConvertedItem): string {
 }
 
 function alreadyDefined({ item, source }: PlacedItem, first: PlacedItem): Problem {
-  const { kind, namespace, name } = item.subject;
+  const { kind, name } = first.item.subject ?? first.item;
   const where = first.source === undefined ? "" : ` in ${first.source.file}:${first.source.line}`;
-  return {
-    severity: "error",
-    message: `Already defined by ${first.item.subject.kind} ${first.item.subject.name}${where}`,
-    kind,
-    ...(namespace !== "" && { namespace }),
-    name,
-    ...(source !== undefined && { source }),
-    effect: "ignored",
-  };
+  return problemOf(item.subject ?? item, errorAt([], `Already defined by ${kind} ${name}${where}`), source, "ignored");
 }

@@ -25,7 +25,7 @@ export function undeclaredNamespaces(resources: readonly PlacedResource[]): read
       kind,
       namespace,
       name: metadata.name,
-      field: "metadata.namespace",
+      path: ["metadata", "namespace"],
       effect: "its pods get only the traffic that a policy allows",
     });
   }

@@ -1,5 +1,6 @@
 import type { CalcMessage } from "@bulrush/calc";
-import { createValidationFilter } from "@bulrush/model";
+import { createWireValidator } from "@bulrush/convert";
+import { formatIssue } from "@bulrush/model";
 import type { Arguments, Command } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { usageError } from "../errors.ts";
@@ -69,9 +70,9 @@ async function* messages(source: Source, io: CommandIo, counts: { bad: number })
   }
   if (!source.stream) return;
   const complaints: string[] = [];
-  const filtered = createValidationFilter(host, (update, issues, outcome) => {
+  const validate = createWireValidator((update, issues, outcome) => {
     counts.bad++;
-    for (const issue of issues) complaints.push(`${update.path}: ${issue.path}: ${issue.message} (${outcome})`);
+    for (const issue of issues) complaints.push(`${update.path}: ${formatIssue(issue)} (${outcome})`);
   });
   for await (const { number, text } of readLines("-", io)) {
     const item = parseStreamLine(text);
@@ -79,7 +80,7 @@ async function* messages(source: Source, io: CommandIo, counts: { bad: number })
       counts.bad++;
       complaints.push(item.message);
     } else if (item.type === "updates") {
-      await filtered.onUpdates(item.updates);
+      host.onUpdates(validate(item.updates));
       for (const key of item.unknownKeys) complaints.push(`"${key}" is no key that the graph knows; skipped`);
     } else if (item.status === "in-sync") yield* host.setInSync();
     else host.onStatusUpdated(item.status);

@@ -1,4 +1,5 @@
 import type { ManifestResource, Problem } from "@bulrush/convert";
+import { formatPath } from "@bulrush/model";
 import { lint } from "../lint/lint.ts";
 import type { Warning, WarningCode } from "../lint/warning.ts";
 import type { ManifestInput } from "./manifests.ts";
@@ -44,7 +45,7 @@ export function judgeManifests({ resources, updates, problems }: ManifestInput):
   const bySource = Map.groupBy(problems, ({ source }) => source);
   // What is said of a field stands at the field's own line.
   const byName = Map.groupBy(
-    problems.filter(({ field }) => field !== undefined),
+    problems.filter(({ path }) => path?.length),
     ({ source, kind, namespace, name }) => nameIn(source, kind, namespace, name),
   );
   const rest = new Set(problems);
@@ -81,7 +82,7 @@ function asProblem({ code, entry, field, message }: Warning): CodedProblem {
     kind,
     ...(namespace !== undefined && { namespace }),
     name,
-    field,
+    path: field.match(/[^.[\]]+/g)?.map((part) => (/^\d+$/.test(part) ? Number(part) : part)) ?? [],
   };
 }
 
@@ -98,7 +99,11 @@ function judgement(
   const of = (severity: Problem["severity"]): Complaint[] =>
     problems
       .filter((problem) => problem.severity === severity)
-      .map(({ field, message, code }) => ({ path: field ?? "", message, ...(code !== undefined && { code }) }));
+      .map(({ path = [], message, code }) => ({
+        path: formatPath(path),
+        message,
+        ...(code !== undefined && { code }),
+      }));
   const errors = of("error");
   const position = { file: source?.file ?? "", line: source?.line ?? 0 };
   return { ...subject, valid: errors.length === 0, errors, warnings: of("warning"), ...position };

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { ManualClock } from "@bulrush/testkit";
 import { DatastoreError, type DatastoreErrorCode } from "../api/errors.ts";
-import { ScriptedDriver, scriptedItem } from "../syncer/scripted-driver.ts";
+import { ScriptedDriver, scriptedItem } from "../testing/scripted-driver.ts";
 import { createSyncer } from "../syncer/syncer.ts";
 
 const KIND = "CalicoNodeStatus";

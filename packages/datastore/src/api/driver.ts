@@ -1,20 +1,11 @@
-import type { DatastoreKind, ItemIssue, ItemKey, ItemSubject, Problem, SourcePosition } from "@bulrush/convert";
-import type { Resource } from "@bulrush/model";
+import type { ConvertedItem, DatastoreKind, ItemKey, Problem, SourcePosition } from "@bulrush/convert";
 
-/**
- * One stored thing in its v3 shape. `revision` is opaque and changes exactly when the contents do. `value` undefined
- * says that it exists but cannot be converted at all; `issues` then say why. With a value, an issue of severity "error"
- * says that the value is a closed form: what could not be read was left out so that nothing gets wider.
- */
-export interface Item extends ItemKey {
+/** A stored resource as a driver lists it. Drivers must create it with `toItem`, because nothing validates it later. */
+export interface Item extends ConvertedItem {
+  /** Opaque. Changes exactly when the contents do. */
   readonly revision: string;
-  readonly value: Resource | undefined;
-  /** Absent where there is nothing to say. */
-  readonly issues?: readonly ItemIssue[];
-  /** Where it was read, if the store has such places. */
+  /** The position in a manifest, for the file driver. */
   readonly source?: SourcePosition;
-  /** What its author knows it as, where that is another kind (a Pod, a Namespace). */
-  readonly subject?: ItemSubject;
 }
 
 /** One list, of everything or of what is named. `signal` ends it between pages. */

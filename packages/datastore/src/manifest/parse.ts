@@ -96,15 +96,12 @@ export function withoutNulls(object: JsonObject): Resource {
 function problemOf(issue: Issue, value: unknown, source: SourcePosition): Problem {
   const { kind, metadata } = isObject(value) ? value : {};
   const { name, namespace } = isObject(metadata) ? metadata : {};
-  const field = issue.path.join(".");
   return {
-    severity: issue.severity,
-    message: issue.message,
+    ...issue,
     source,
     ...(typeof kind === "string" && { kind }),
     ...(typeof namespace === "string" && { namespace }),
     ...(typeof name === "string" && { name }),
-    ...(field !== "" && { field }),
-    ...(issue.isForeign === true && { effect: "ignored" }),
+    ...(issue.severity === "warning" && { effect: "ignored" }),
   };
 }

@@ -2,8 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { BoundedQueue } from "@bulrush/base";
 import type { SyncStatus, Update } from "@bulrush/model";
-import { Aggregator } from "./aggregator.ts";
-import { type Result, RESULTS_QUEUE_CAPACITY } from "./result.ts";
+import { Aggregator, type Result, RESULTS_QUEUE_CAPACITY } from "./aggregator.ts";
 
 function update(name: string): Update {
   const path = `/calico/v1/config/${name}`;

@@ -1,6 +1,17 @@
 import type { BoundedQueue } from "@bulrush/base";
 import type { SyncerCallbacks, SyncStatus, Update } from "@bulrush/model";
-import { MAX_CONSOLIDATED_RESULTS, type Result } from "./result.ts";
+
+/** What watcher caches put into the one queue; order within a cache is kept. */
+export type Result =
+  | { readonly type: "updates"; readonly updates: readonly Update[] }
+  | { readonly type: "status"; readonly cache: number; readonly status: SyncStatus }
+  /** The cache has stopped and sends nothing more. */
+  | { readonly type: "end" };
+
+/** Results waiting for the aggregator; a full queue holds up the caches. */
+export const RESULTS_QUEUE_CAPACITY = 2000;
+/** Results of one batch beyond the first. */
+const MAX_CONSOLIDATED_RESULTS = 1000;
 
 /**
  * The one consumer of the results queue: merges the statuses of the caches into one, and what has queued up into

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Resource } from "@bulrush/model";
 import type { Item } from "../api/driver.ts";
-import { scriptedItem } from "./scripted-driver.ts";
+import { scriptedItem } from "../testing/scripted-driver.ts";
 import { createSyncer } from "./syncer.ts";
-import { harness, errorEvent } from "./syncer-harness.ts";
+import { harness, errorEvent } from "../testing/syncer-harness.ts";
 
 const FELIX_KINDS = 23;
 

@@ -1,6 +1,8 @@
 import type { Clock } from "@bulrush/base";
-import type { ItemIssue, ItemKey, Problem } from "@bulrush/convert";
+import { formatProblem, type ItemKey, type Problem, problemOf, type TrackedChange } from "@bulrush/convert";
+import { isBlocking } from "@bulrush/model";
 import type { Item } from "../api/driver.ts";
+import type { DatastoreLogger } from "../api/logger.ts";
 
 /** What is told of one item at most. */
 const MAX_ISSUES_AN_ITEM = 20;
@@ -9,7 +11,7 @@ const MAX_ITEMS = 1000;
 
 interface Entry {
   readonly problems: readonly Problem[];
-  /** One of the problems is an error. */
+  /** One of the problems is blocking. Those come first. */
   readonly isError: boolean;
   readonly sinceMs: number;
   generation: number;
@@ -33,51 +35,45 @@ export interface UnusableItems {
 export class ItemProblems {
   readonly #byItem = new Map<string, Entry>();
   readonly #clock: Clock;
+  readonly #logger: DatastoreLogger | undefined;
   readonly #onChange: () => void;
   #generation = 0;
 
-  constructor(clock: Clock, onChange: () => void) {
+  constructor(clock: Clock, logger: DatastoreLogger | undefined, onChange: () => void) {
     this.#clock = clock;
+    this.#logger = logger;
     this.#onChange = onChange;
   }
 
-  /** Replaces what is known of an item. Returns the problems that are new, or "mended" where there were some and are none. */
-  set(
-    item: ItemKey,
-    issues: readonly ItemIssue[],
-    effect: string | undefined,
-    { source, subject = item }: Pick<Item, "source" | "subject">,
-  ): readonly Problem[] | "mended" {
+  /** Replaces the problems of an item, and logs them if they changed. */
+  set(item: Item, { issues, effect }: TrackedChange): void {
+    if (issues.length === 0) return this.delete(item);
+    const problems = [...issues.filter(isBlocking), ...issues.filter((issue) => !isBlocking(issue))]
+      .slice(0, MAX_ISSUES_AN_ITEM)
+      .map((issue) => problemOf(item.subject ?? item, issue, item.source, isBlocking(issue) ? effect : undefined));
     const id = `${item.namespace}/${item.name}`;
     const known = this.#byItem.get(id);
-    if (issues.length === 0) {
-      if (!this.#byItem.delete(id)) return [];
-      this.#onChange();
-      return "mended";
-    }
-    const problems = issues.slice(0, MAX_ISSUES_AN_ITEM).map(
-      (issue): Problem => ({
-        severity: issue.severity,
-        message: issue.message,
-        kind: subject.kind,
-        ...(subject.namespace !== "" && { namespace: subject.namespace }),
-        name: subject.name,
-        ...(issue.field !== "" && { field: issue.field }),
-        ...(source !== undefined && { source }),
-        ...(effect !== undefined && issue.severity === "error" && { effect }),
-      }),
-    );
     if (known !== undefined) {
       known.generation = this.#generation;
-      if (JSON.stringify(known.problems) === JSON.stringify(problems)) return [];
-    } else if (this.#byItem.size >= MAX_ITEMS) return problems;
-    const isError = problems.some(({ severity }) => severity === "error");
+      if (JSON.stringify(known.problems) === JSON.stringify(problems)) return;
+    }
+    const isError = issues.some(isBlocking);
+    for (const problem of problems)
+      this.#logger?.[isError ? "error" : "warn"]("Invalid resource in the datastore", {
+        problem: formatProblem(problem),
+      });
+    if (known === undefined && this.#byItem.size >= MAX_ITEMS) return;
     const isAsBad = known?.isError === isError;
     if (!isAsBad) this.#byItem.delete(id);
     const sinceMs = isAsBad ? known.sinceMs : this.#clock.nowMs();
     this.#byItem.set(id, { problems, isError, sinceMs, generation: this.#generation });
     this.#onChange();
-    return problems;
+  }
+
+  delete({ kind, namespace, name }: ItemKey): void {
+    if (!this.#byItem.delete(`${namespace}/${name}`)) return;
+    this.#logger?.info("Invalid resource was fixed or deleted", { kind, namespace, name });
+    this.#onChange();
   }
 
   startResync(): void {
@@ -108,7 +104,7 @@ export class ItemProblems {
       items++;
       oldest ??= entry;
     }
-    const problem = oldest?.problems.find(({ severity }) => severity === "error");
+    const problem = oldest?.problems[0];
     return oldest === undefined || problem === undefined
       ? undefined
       : { items, sinceMs: oldest.sinceMs, oldest: problem };

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ManualClock, recordingLogger } from "@bulrush/testkit";
 import type { Item } from "../api/driver.ts";
-import { type ListStep, ScriptedDriver, scriptedItem } from "./scripted-driver.ts";
+import { type ListStep, ScriptedDriver, scriptedItem } from "../testing/scripted-driver.ts";
 import { createSyncer, type KindReport } from "./syncer.ts";
 
 const START_MS = 1_000_000;
@@ -55,10 +55,10 @@ test("report() says why a kind is not in order, with its code, and since when it
   assert.deepEqual(
     h.logger.records.map(({ level, message, fields }) => [level, message, fields["reason"], fields["since"]]),
     [
-      ["info", "Datastore kind is not in order", "Watch failed: DATASTORE_EXPIRED", iso(since)],
-      ["warn", "Datastore kind is not in order", "List failed: DATASTORE_UNAUTHORIZED", iso(since)],
-      ["warn", "Datastore kind is not in order", "List failed: DATASTORE_TIMEOUT", iso(since)],
-      ["info", "Datastore kind is in order again", "List failed: DATASTORE_TIMEOUT", iso(since)],
+      ["info", "Cannot sync resource kind", "Watch failed: DATASTORE_EXPIRED", iso(since)],
+      ["warn", "Cannot sync resource kind", "List failed: DATASTORE_UNAUTHORIZED", iso(since)],
+      ["warn", "Cannot sync resource kind", "List failed: DATASTORE_TIMEOUT", iso(since)],
+      ["info", "Resource kind recovered", "List failed: DATASTORE_TIMEOUT", iso(since)],
     ],
   );
 });
@@ -102,7 +102,10 @@ test("report() counts what cannot be used as written, names the oldest and since
   const h = await start({ pages: [[policy("good", "1", "all()"), policy("bad", "2", "a ==")]], revision: "2" });
   assert.equal(h.report().status, "in-sync");
   assert.deepEqual([h.report().unusable?.items, h.report().unusable?.sinceMs], [1, START_MS]);
-  assert.deepEqual([h.report().unusable?.oldest.name, h.report().unusable?.oldest.field], ["bad", "spec.selector"]);
+  assert.deepEqual(
+    [h.report().unusable?.oldest.name, h.report().unusable?.oldest.path?.join(".")],
+    ["bad", "spec.selector"],
+  );
   await h.clock.advance(5000);
   const stream = h.driver.stream("NetworkPolicy");
   // Another fault of the same object does not make it younger.

@@ -5,8 +5,8 @@ import type { Problem } from "@bulrush/convert";
 import type { Resource } from "@bulrush/model";
 import { recordingLogger } from "@bulrush/testkit";
 import type { Item } from "../api/driver.ts";
-import { scriptedItem } from "./scripted-driver.ts";
-import { harness, errorEvent } from "./syncer-harness.ts";
+import { scriptedItem } from "../testing/scripted-driver.ts";
+import { harness, errorEvent } from "../testing/syncer-harness.ts";
 
 function policy(revision: string, selector: string, ingress: readonly object[] = [{ action: "Allow" }]): Item {
   return scriptedItem("NetworkPolicy", "p", revision, { selector, ingress }, "ns");
@@ -25,9 +25,9 @@ test("an unreadable update of a known policy is held back and reported; the next
   stream.emit({ type: "modified", item: policy("2", "a ==") });
   await h.advance(0);
   assert.deepEqual(h.take(), []);
-  assert.deepEqual(problems, [["the last good version stays in force"]]);
+  assert.deepEqual(problems, [["keeping the last good version"]]);
   assert.deepEqual(
-    h.syncer.problems().map(({ kind, namespace, name, field }) => [kind, namespace, name, field]),
+    h.syncer.problems().map(({ kind, namespace, name, path }) => [kind, namespace, name, path?.join(".")]),
     [["NetworkPolicy", "ns", "p", "spec.selector"]],
   );
   stream.emit({ type: "modified", item: policy("3", "a == 'c'") });
@@ -37,8 +37,8 @@ test("an unreadable update of a known policy is held back and reported; the next
   assert.deepEqual(
     logger.records.map(({ level, message }) => [level, message]),
     [
-      ["error", "Stored data is not usable as written"],
-      ["info", "Stored data has no problem any more"],
+      ["error", "Invalid resource in the datastore"],
+      ["info", "Invalid resource was fixed or deleted"],
     ],
   );
 });
@@ -52,7 +52,7 @@ test("a cluster policy that was read well keeps that version, also where a new o
     metadata: { name: "p" },
     spec: SPEC,
   };
-  const bad = [{ severity: "error", field: "spec.tier", message: "Expected Admin or Baseline" }] as const;
+  const bad = [{ severity: "error", path: ["spec", "tier"], message: "Expected Admin or Baseline" }] as const;
   const subject = { kind: "ClusterNetworkPolicy", namespace: "", name: "p" };
   const item = (revision: string, more: Partial<Item>): Item => ({ ...key, revision, value, subject, ...more });
   const h = harness({ type: "felix" });
@@ -71,7 +71,7 @@ test("a cluster policy that was read well keeps that version, also where a new o
   assert.deepEqual(h.take(), []);
   assert.deepEqual(
     h.syncer.problems().map(({ effect }) => effect),
-    ["the last good version stays in force"],
+    ["keeping the last good version"],
   );
   stream.emit({ type: "deleted", item: key, revision: "4" });
   stream.emit({ type: "added", item: item("5", { value: undefined, issues: bad }) });
@@ -111,53 +111,18 @@ test("a network set keeps its last good version, as a rule may deny by it; one n
       .problems()
       .map(({ name, effect }) => `${name} ${effect}`)
       .sort(compareStrings);
-  assert.deepEqual(effects(), ["b left out"]);
+  assert.deepEqual(effects(), ["b field ignored"]);
   const stream = h.driver.stream("GlobalNetworkSet");
   for (const nets of [["10.0.0.0/88"], "10.0.0.0/8", ["1.2.3.4", null]]) {
     stream.emit({ type: "modified", item: set("a", "2", nets) });
     stream.emit({ type: "modified", item: set("b", "2", ["y"]) });
     await h.advance(0);
     assert.ok(!h.take().some((line) => line.includes(" a ")));
-    assert.deepEqual(effects(), ["a the last good version stays in force", "b left out"]);
+    assert.deepEqual(effects(), ["a keeping the last good version", "b field ignored"]);
   }
   stream.emit({ type: "modified", item: set("a", "3", []) });
   await h.advance(0);
   assert.ok(h.take().includes("updated a 3"));
-});
-
-test("settings, the ready flag and profiles keep their last good values field by field", async () => {
-  const h = harness({ type: "felix" });
-  const items = (revision: string, ready: unknown, prefix: unknown, mtu: unknown, labels: unknown): readonly Item[] => [
-    scriptedItem("ClusterInformation", "default", revision, { datastoreReady: ready }),
-    scriptedItem("FelixConfiguration", "default", revision, { interfacePrefix: prefix, vxlanMTU: mtu }),
-    scriptedItem("Profile", "p", revision, { labelsToApply: labels }),
-  ];
-  for (const item of items("1", true, "tap", 1400, { a: "b" }))
-    h.driver.lists.set(item.kind, [{ pages: [[item]], revision: "1" }]);
-  h.syncer.start();
-  await h.advance(0);
-  h.take();
-  const change = async (next: readonly Item[]): Promise<string[]> => {
-    for (const item of next) h.driver.stream(item.kind).emit({ type: "modified", item });
-    await h.advance(0);
-    return h.take().map((line) => line.replace(/ \d+$/, ""));
-  };
-  const effects = (): string[] =>
-    h.syncer
-      .problems()
-      .map(({ field, effect }) => `${field}: ${effect}`)
-      .sort(compareStrings);
-  const kept = "the last good version stays in force";
-  assert.deepEqual(await change(items("2", "perhaps", 5, 1500, { a: 1 })), ["updated VXLANMTU"]);
-  assert.deepEqual(effects(), [
-    `spec.datastoreReady: ${kept}`,
-    `spec.interfacePrefix: ${kept}`,
-    `spec.labelsToApply.a: ${kept}`,
-  ]);
-  // What was kept is still known: unset, it goes.
-  const gone = await change(items("3", true, undefined, 1500, {}));
-  assert.ok(gone.includes("deleted InterfacePrefix"));
-  assert.deepEqual(effects(), []);
 });
 
 test("a resync does not delete a policy whose present version is unreadable", async () => {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { scriptedItem } from "./scripted-driver.ts";
-import { KIND, nameOf, harness, started, watching, item, errorEvent } from "./syncer-harness.ts";
+import { scriptedItem } from "../testing/scripted-driver.ts";
+import { KIND, nameOf, harness, started, watching, item, errorEvent } from "../testing/syncer-harness.ts";
 
 test("the status of a syncer is in-sync only when every kind is, and falls back when one lists again", async () => {
   const h = harness({ type: "tunnel-ip-allocation" });

@@ -13,7 +13,7 @@ import type {
   WatchStream,
 } from "../api/driver.ts";
 import { DatastoreError, type DatastoreErrorCode } from "../api/errors.ts";
-import { ScriptedStream, scriptedItem } from "./scripted-driver.ts";
+import { ScriptedStream, scriptedItem } from "../testing/scripted-driver.ts";
 import { createSyncer } from "./syncer.ts";
 
 const KIND = "BGPPeer";

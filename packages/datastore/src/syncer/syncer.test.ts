@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { KIND, started, watching, item, errorEvent, reasonOf } from "./syncer-harness.ts";
+import { KIND, started, watching, item, errorEvent, reasonOf } from "../testing/syncer-harness.ts";
 
 test("a syncer lists, then watches from the revision of the list", async () => {
   const h = await watching();

@@ -4,9 +4,8 @@ import type { SyncerCallbacks, SyncerType, SyncStatus } from "@bulrush/model";
 import type { DatastoreDriver } from "../api/driver.ts";
 import type { DatastoreErrorCode } from "../api/errors.ts";
 import type { DatastoreLogger } from "../api/logger.ts";
-import { Aggregator } from "./aggregator.ts";
+import { Aggregator, type Result, RESULTS_QUEUE_CAPACITY } from "./aggregator.ts";
 import type { UnusableItems } from "./item-problems.ts";
-import { type Result, RESULTS_QUEUE_CAPACITY } from "./result.ts";
 import { kindsOf } from "./table.ts";
 import { DEFAULT_CONNECTION_TIMEOUT_MS } from "./timing.ts";
 import { WatcherCache } from "./watcher-cache.ts";
@@ -21,7 +20,7 @@ export interface SyncerOptions {
   readonly nodeName?: string;
   /** Silence after which the connection counts as lost. Default 600,000. */
   readonly connectionTimeoutMs?: number;
-  /** Called with the whole list whenever it has changed: what the processors could not read. */
+  /** Called with the whole list whenever it has changed: the issues of stored resources. */
   readonly onProblems?: (problems: readonly Problem[]) => void;
 }
 
@@ -65,7 +64,7 @@ export interface Syncer {
   report(): readonly KindReport[];
   /** The oldest answer among the kinds in milliseconds; undefined until each kind has had one. */
   upstreamAgeMs(): number | undefined;
-  /** What the processors could not read at the moment. */
+  /** The current issues of stored resources. */
   problems(): readonly Problem[];
 }
 
@@ -94,11 +93,9 @@ class WatcherSyncer implements Syncer {
     const kinds = kindsOf(type, driver.type, { nodeName, usePodCIDR: driver.usePodCIDR === true });
     this.#aggregator = new Aggregator(kinds.length, queue, callbacks);
     this.#caches = kinds.map(
-      ({ kind, processor, name }, index) =>
+      (stream, index) =>
         new WatcherCache({
-          kind,
-          processor,
-          ...(name !== undefined && { name }),
+          ...stream,
           driver,
           clock,
           index,
@@ -130,15 +127,13 @@ class WatcherSyncer implements Syncer {
 
   report(): readonly KindReport[] {
     return this.#caches.map((cache): KindReport => {
-      const { trouble } = cache;
-      const unusable = cache.unusable();
+      const unusable = cache.problems.unusable();
       return {
         kind: cache.kind,
         status: cache.status,
-        upstreamAgeMs: cache.upstreamAgeMs(),
+        upstreamAgeMs: cache.freshness.ageMs(),
         keys: cache.keys,
-        ...(trouble !== undefined && { reason: trouble.text, sinceMs: trouble.sinceMs }),
-        ...(trouble?.code !== undefined && { code: trouble.code }),
+        ...cache.health.failure,
         ...(unusable !== undefined && { unusable }),
       };
     });
@@ -147,7 +142,7 @@ class WatcherSyncer implements Syncer {
   upstreamAgeMs(): number | undefined {
     let oldest = 0;
     for (const cache of this.#caches) {
-      const ageMs = cache.upstreamAgeMs();
+      const ageMs = cache.freshness.ageMs();
       if (ageMs === undefined) return undefined;
       oldest = Math.max(oldest, ageMs);
     }
@@ -155,6 +150,6 @@ class WatcherSyncer implements Syncer {
   }
 
   problems(): readonly Problem[] {
-    return this.#caches.flatMap((cache) => cache.problems());
+    return this.#caches.flatMap((cache) => cache.problems.list());
   }
 }

@@ -41,14 +41,6 @@ describe("kindsOf()", () => {
     });
   }
 
-  test("gives each stream a processor of its own", () => {
-    const options = { usePodCIDR: false, nodeName: "" };
-    const processors = (["felix", "bgp", "tunnel-ip-allocation", "felix"] as const).flatMap((type) =>
-      kindsOf(type, "kubernetes", options).map(({ processor }) => processor),
-    );
-    assert.equal(new Set(processors).size, processors.length);
-  });
-
   test("holds the tunnel allocator of a node to that node, and the others to none", () => {
     for (const nodeName of ["", "n1"]) {
       const names = kindsOf("tunnel-ip-allocation", "etcdv3", { usePodCIDR: false, nodeName }).map(({ name }) => name);
@@ -58,15 +50,20 @@ describe("kindsOf()", () => {
   });
 
   test("sends a node whole to bgp and to the allocator, and in parts to felix", () => {
-    const value = { apiVersion: "projectcalico.org/v3", kind: "Node", metadata: { name: "n" }, spec: {} };
+    const value = {
+      apiVersion: "projectcalico.org/v3",
+      kind: "Node",
+      metadata: { name: "n" },
+      spec: { ipv4VXLANTunnelAddr: "10.0.0.1" },
+    };
     const item = { kind: "Node", namespace: "", name: "n" } as const;
     const keys = (type: SyncerType): readonly string[] => {
       const node = kindsOf(type, "kubernetes", { usePodCIDR: false, nodeName: "" }).find(({ kind }) => kind === "Node");
       assert.ok(node);
-      return node.processor.process({ item, value, revision: "1" }).outputs.map(({ key }) => key.type);
+      return node.convert(value, item).map(({ key }) => key.type);
     };
     assert.deepEqual(keys("bgp"), ["Resource"]);
     assert.deepEqual(keys("tunnel-ip-allocation"), ["Resource"]);
-    assert.deepEqual(keys("felix").toSorted(), [...Array<string>(5).fill("HostConfig"), "Resource", "Wireguard"]);
+    assert.deepEqual(keys("felix").toSorted(), ["HostConfig", "Resource"]);
   });
 });

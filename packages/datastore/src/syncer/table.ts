@@ -1,17 +1,11 @@
-import {
-  type DatastoreKind,
-  type ProcessingOptions,
-  processorOf,
-  rawProcessor,
-  type UpdateProcessor,
-} from "@bulrush/convert";
+import { type DatastoreKind, type ConverterOptions, converterOf, passThrough, type Converter } from "@bulrush/convert";
 import type { SyncerType } from "@bulrush/model";
 import type { DatastoreDriver } from "../api/driver.ts";
 
 /** One stream of a syncer. */
 export interface SyncerKind {
   readonly kind: DatastoreKind;
-  readonly processor: UpdateProcessor;
+  readonly convert: Converter;
   /** Only the item of this name. */
   readonly name?: string;
 }
@@ -45,26 +39,26 @@ const FELIX_KUBERNETES: readonly DatastoreKind[] = [
   "KubernetesService",
 ];
 
-/** The streams of a syncer, each with a processor of its own. */
+/** The streams of a syncer. */
 export function kindsOf(
   type: SyncerType,
   driver: DatastoreDriver["type"],
-  options: ProcessingOptions,
+  options: ConverterOptions,
 ): readonly SyncerKind[] {
-  const processed = (kind: DatastoreKind): SyncerKind => ({ kind, processor: processorOf(kind, options) });
-  const rawNode: SyncerKind = { kind: "Node", processor: rawProcessor("Node") };
+  const converted = (kind: DatastoreKind): SyncerKind => ({ kind, convert: converterOf(kind, options) });
+  const rawNode: SyncerKind = { kind: "Node", convert: passThrough };
   switch (type) {
     case "felix": {
       const kinds = [...FELIX, ...(driver === "etcdv3" ? [] : FELIX_KUBERNETES)];
-      return [...kinds, ...(options.usePodCIDR ? [] : ["IPAMBlock" as const])].map(processed);
+      return [...kinds, ...(options.usePodCIDR ? [] : ["IPAMBlock" as const])].map(converted);
     }
     case "bgp": {
-      const kinds = (["IPPool", "BGPConfiguration", "BGPPeer", "BGPFilter"] as const).map(processed);
-      return [...kinds, rawNode, ...(options.usePodCIDR ? [] : [processed("BlockAffinity")])];
+      const kinds = (["IPPool", "BGPConfiguration", "BGPPeer", "BGPFilter"] as const).map(converted);
+      return [...kinds, rawNode, ...(options.usePodCIDR ? [] : [converted("BlockAffinity")])];
     }
     case "tunnel-ip-allocation":
-      return [processed("IPPool"), { ...rawNode, ...(options.nodeName !== "" && { name: options.nodeName }) }];
+      return [converted("IPPool"), { ...rawNode, ...(options.nodeName && { name: options.nodeName }) }];
     case "node-status":
-      return [processed("CalicoNodeStatus")];
+      return [converted("CalicoNodeStatus")];
   }
 }

@@ -35,6 +35,7 @@ const container = object({
       name: string(orEmpty(v1Name), enforceable(orEmpty(portName))),
       containerPort: required(portNumber),
       hostPort: integer(0, 65_535),
+      hostIP: string(),
       protocol: kubernetesProtocol,
     }),
   ),

@@ -31,7 +31,7 @@ const UNUSABLE: KindReport = {
   unusable: {
     items: 2,
     sinceMs: NOON_MS + 2000,
-    oldest: { severity: "error", message: "is no number", kind: "Tier", name: "ops", field: "spec.order" },
+    oldest: { severity: "error", message: "is no number", kind: "Tier", name: "ops", path: ["spec", "order"] },
   },
 };
 const ONE_UNUSABLE: KindReport = {

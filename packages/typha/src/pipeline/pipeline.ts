@@ -1,7 +1,7 @@
 import type { Clock } from "@bulrush/base";
 import { createSyncer, type DatastoreDriver, type KindReport, type Syncer } from "@bulrush/datastore";
 import type { Problem } from "@bulrush/convert";
-import { createValidationFilter, type SyncerCallbacks, type SyncStatus } from "@bulrush/model";
+import type { SyncerCallbacks, SyncStatus } from "@bulrush/model";
 import type { SyncerType } from "@bulrush/proto";
 import type { Logger } from "@bulrush/service";
 import { createFrameEncoder } from "../cache/frames.ts";
@@ -102,17 +102,7 @@ export class Pipeline {
 
   /** Connects the source and starts it. Once. */
   start(createSource: SyncerFactory): void {
-    const { logger, metrics } = this.#options;
-    const filter = createValidationFilter(this.#feeder, (update, issues, outcome) => {
-      metrics.onInvalid();
-      logger.warn("Invalid value from the datastore", {
-        path: update.path,
-        revision: update.revision,
-        outcome,
-        issues: issues.slice(0, 5).map(({ path, message }) => `${path}: ${message}`),
-      });
-    });
-    this.#syncer = createSource(this.type, filter, (driver) => this.#reached.observe(driver));
+    this.#syncer = createSource(this.type, this.#feeder, (driver) => this.#reached.observe(driver));
     this.#syncer.start();
   }
 

@@ -1,4 +1,5 @@
-import { cidrOfName, type DatastoreKind } from "@bulrush/convert";
+import { type DatastoreKind } from "@bulrush/convert";
+import { canonicalCidr } from "@bulrush/ip";
 import { type BlockAffinityKey, CALICO_V3, formatKey, kindFacts, parseKey } from "@bulrush/model";
 
 /** Keys from `key` on and before `end`; without an end only `key`. */
@@ -122,4 +123,17 @@ export function keyOf(kind: DatastoreKind, { namespace, name }: Place, spec: unk
       return found?.name === name && found.namespace === namespace ? path : undefined;
     }
   }
+}
+
+/**
+ * The CIDR in a name such as `10-0-0-0-26` or `fd00-10---122`, where `.`, `:` and `/` are all written `-`. Undefined if
+ * there is none.
+ */
+function cidrOfName(name: string): string | undefined {
+  const slash = name.lastIndexOf("-");
+  if (slash <= 0) return undefined;
+  const [address, length] = [name.slice(0, slash), name.slice(slash + 1)];
+  const isV4 = /^\d{1,3}(?:-\d{1,3}){3}$/.test(address) && Number(length) <= 32;
+  const cidr = `${address.replaceAll("-", isV4 ? "." : ":")}/${length}`;
+  return canonicalCidr(cidr);
 }

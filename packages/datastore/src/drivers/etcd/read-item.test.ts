@@ -86,7 +86,7 @@ for (const [what, value, field] of UNREADABLE) {
     assert.equal(item?.value, undefined);
     assert.equal(item?.name, "p");
     assert.equal(item?.issues?.[0]?.severity, "error");
-    assert.ok(item?.issues?.[0]?.field.startsWith(field));
+    assert.ok(item?.issues?.[0]?.path.join(".").startsWith(field));
     assert.equal(readStored("NetworkPolicy", entry(`${V3}/networkpolicies/ns/p`, value)), undefined);
   });
 }
@@ -96,7 +96,7 @@ test("readItem() keeps a policy whose label is no text, without the label", () =
   const item = readItem("NetworkPolicy", entry(`${V3}/networkpolicies/ns/p`, value));
   assert.deepEqual(item?.value?.metadata.labels, { good: "yes" });
   assert.deepEqual(item?.issues, [
-    { severity: "warning", field: "metadata.labels.bad", message: "Expected a string, found 5; quote it" },
+    { severity: "warning", path: ["metadata", "labels", "bad"], message: "Expected a quoted string, found 5" },
   ]);
 });
 

@@ -1,9 +1,12 @@
 import { messageOf, printable } from "@bulrush/base";
-import { type DatastoreKind, errorAt, type ItemIssue } from "@bulrush/convert";
+import { type DatastoreKind, toItem } from "@bulrush/convert";
 import {
   applyDefaults,
   CALICO_V3,
+  errorAt,
+  formatIssue,
   isObject,
+  type Issue,
   type JsonObject,
   MAX_RESOURCE_NESTING,
   plainDataIssue,
@@ -13,7 +16,6 @@ import {
 import type { Item } from "../../api/driver.ts";
 import { hasNameOfUser, METADATA_ANNOTATION, nameOfUser } from "../../api/name-of-user.ts";
 import { withoutBadLabels } from "../../manifest/structure.ts";
-import { formatPath } from "@bulrush/model/check";
 import type { KeyValue } from "./client/messages.ts";
 import { isIpamKind, readIpamSpec } from "./ipam-spec.ts";
 import { placeOf, type Place } from "./key-layout.ts";
@@ -26,12 +28,14 @@ export function readItem(kind: DatastoreKind, entry: KeyValue): Item | undefined
   const path = entry.key.toString("utf8");
   const place = placeOf(kind, path);
   if (place === undefined) return undefined;
-  const { value, issues } = readValue(kind, path, place, entry);
+  const read = readValue(kind, path, place, entry);
+  const item = read.value && toItem(applyDefaults(read.value));
+  const issues = [...read.issues, ...(item?.issues ?? [])];
   return {
     kind,
     ...place,
     revision: String(entry.mod_revision),
-    value: value && applyDefaults(value),
+    value: item?.value,
     subject: { kind, ...place },
     ...(issues.length > 0 && { issues }),
   };
@@ -49,16 +53,15 @@ export function whyUnreadable(kind: DatastoreKind, entry: KeyValue): string {
   const path = entry.key.toString("utf8");
   const place = placeOf(kind, path);
   const issue = place && readValue(kind, path, place, entry).issues[0];
-  const field = issue?.field === undefined || issue.field === "" ? "" : `${issue.field}: `;
-  return printable(`${path}: ${issue === undefined ? `not a key of a ${kind}` : `${field}${issue.message}`}`);
+  return printable(`${path}: ${issue === undefined ? `not a key of a ${kind}` : formatIssue(issue)}`);
 }
 
 interface ReadValue {
   readonly value: Resource | undefined;
-  readonly issues: readonly ItemIssue[];
+  readonly issues: readonly Issue[];
 }
 
-function unreadable(...issues: readonly ItemIssue[]): ReadValue {
+function unreadable(...issues: readonly Issue[]): ReadValue {
   return { value: undefined, issues };
 }
 
@@ -69,9 +72,9 @@ function readValue(kind: DatastoreKind, path: string, place: Place, entry: KeyVa
     // An affinity of an old version has no value at all.
     object = text === "" && kind === "BlockAffinity" ? {} : (JSON.parse(text) as unknown);
   } catch (error) {
-    return unreadable(errorAt("", `Is no JSON: ${messageOf(error)}`));
+    return unreadable(errorAt([], `Is no JSON: ${messageOf(error)}`));
   }
-  if (!isObject(object)) return unreadable(errorAt("", "Expected an object"));
+  if (!isObject(object)) return unreadable(errorAt([], "Expected an object"));
   const revision = String(entry.mod_revision);
   return isIpamKind(kind)
     ? readIpam(readIpamSpec(kind, path, place.name, object), kind, place.name, revision)
@@ -80,14 +83,15 @@ function readValue(kind: DatastoreKind, path: string, place: Place, entry: KeyVa
 
 function readIpam(spec: JsonObject, kind: string, name: string, resourceVersion: string): ReadValue {
   const odd = plainDataIssue(spec, MAX_RESOURCE_NESTING);
-  if (odd !== undefined) return unreadable(errorAt(formatPath(["spec", ...odd.path]), odd.message));
+  if (odd !== undefined) return unreadable(errorAt(["spec", ...odd.path], odd.message));
   return { value: { apiVersion: CALICO_V3, kind, metadata: { name, resourceVersion }, spec }, issues: [] };
 }
 
 function readResource(object: JsonObject, kind: string, place: Place, revision: string): ReadValue {
   if (object["apiVersion"] !== CALICO_V3)
-    return unreadable(errorAt("apiVersion", `Expected "${CALICO_V3}", found ${shown(object["apiVersion"])}`));
-  if (object["kind"] !== kind) return unreadable(errorAt("kind", `Expected "${kind}", found ${shown(object["kind"])}`));
+    return unreadable(errorAt(["apiVersion"], `Expected "${CALICO_V3}", found ${shown(object["apiVersion"])}`));
+  if (object["kind"] !== kind)
+    return unreadable(errorAt(["kind"], `Expected "${kind}", found ${shown(object["kind"])}`));
   // The key has the last word on what it is the key of.
   const named = { ...withoutNulls(object), metadata: metadataOf(object, place, revision) };
   const issues = validateEnvelope(named);

@@ -51,16 +51,7 @@ export class FileStore {
       }
       changes++;
       const revision = String(++this.#revision);
-      const stored: Item = {
-        kind: item.kind,
-        namespace: item.namespace,
-        name: item.name,
-        revision,
-        value: item.value,
-        subject: item.subject,
-        ...(item.issues.length > 0 && { issues: item.issues }),
-        ...(source !== undefined && { source }),
-      };
+      const stored: Item = { ...item, revision, ...(source !== undefined && { source }) };
       ofKind.set(id, { item: stored, hash });
       this.#log(item.kind, { type: known === undefined ? "added" : "modified", item: stored });
     }

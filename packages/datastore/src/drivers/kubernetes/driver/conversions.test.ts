@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { DatastoreKind } from "@bulrush/convert";
+import { formatPath } from "@bulrush/model";
 import type { Item } from "../../../api/driver.ts";
 import { driverFixture, listAll } from "../testing/driver-fixture.ts";
 import type { StoredObject } from "../testing/fake-objects.ts";
@@ -121,7 +122,7 @@ const POLICIES: readonly Row[] = [
   [
     "a bad block of addresses",
     policy({ podSelector: {}, ingress: [{ from: [{ ipBlock: { cidr: "/55" } }] }] }),
-    (item) => [specOf(item)["ingress"], item?.issues?.[0]?.field],
+    (item) => [specOf(item)["ingress"], formatPath(item?.issues?.[0]?.path ?? [])],
     [[], "spec.ingress[0].from[0].ipBlock.cidr"],
   ],
   [

@@ -1,6 +1,7 @@
-import { type ConversionOptions, type ConvertedItem, errorAt } from "@bulrush/convert";
+import type { ConversionOptions, ConvertedItem } from "@bulrush/convert";
 import {
   applyDefaults,
+  errorAt,
   isObject,
   type JsonObject,
   MAX_RESOURCE_NESTING,
@@ -8,7 +9,6 @@ import {
   type Resource,
 } from "@bulrush/model";
 import type { Item } from "../../../api/driver.ts";
-import { formatPath } from "@bulrush/model/check";
 import { readCrd } from "../../../manifest/crd-codec.ts";
 import type { Source } from "./source.ts";
 
@@ -34,8 +34,7 @@ export function readObject(raw: unknown, source: Source, options: ConversionOpti
     return { type: "unreadable", message: `An object without a name or namespace: ${shown(name)}`, revision };
   const converted = convert(raw, metadata, name, source, options);
   if (converted === undefined) return { type: "hidden", revision };
-  const { issues, ...item } = converted;
-  return { type: "item", item: { ...item, revision, ...(issues.length > 0 && { issues }) } };
+  return { type: "item", item: { ...converted, revision } };
 }
 
 function convert(
@@ -59,7 +58,7 @@ function convert(
   if (item === undefined) return undefined;
   // The name in the store: a policy may go by another one, which need not be alone with it.
   if (odd === undefined) return { ...item, name };
-  return { ...item, name, value: undefined, issues: [errorAt(formatPath(odd.path), odd.message)] };
+  return { ...item, name, value: undefined, issues: [errorAt(odd.path, odd.message)] };
 }
 
 /** The kinds that travel as they are. What the others keep of the metadata is chosen field by field. */

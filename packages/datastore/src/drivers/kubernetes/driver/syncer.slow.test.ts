@@ -90,7 +90,7 @@ test("half of the CRDs missing, one kind forbidden and one malformed object: the
   assert.equal(report.get("LiveMigration")?.reason, undefined);
   assert.equal(report.get("Tier")?.reason, undefined);
   assert.deepEqual(
-    syncer.problems().map(({ kind, name, field }) => `${kind ?? ""} ${name ?? ""} ${field ?? ""}`),
+    syncer.problems().map(({ kind, name, path = [] }) => `${kind ?? ""} ${name ?? ""} ${path.join(".")}`),
     ["GlobalNetworkPolicy bad spec.selector"],
   );
   server.put(tier("more"));

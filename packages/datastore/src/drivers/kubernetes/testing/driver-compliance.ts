@@ -260,7 +260,7 @@ export function driverCompliance(
       assert.ok(bad?.type === "added" && good?.type === "added");
       assert.equal(bad.item.value, undefined);
       const [issue] = bad.item.issues ?? [];
-      assert.equal(issue?.field, "metadata.annotations.cni.projectcalico.org/podIPs");
+      assert.equal(issue?.path.join("."), "metadata.annotations.cni.projectcalico.org/podIPs");
       assert.equal(bad.item.subject?.name, "bad");
       assert.equal(good.item.name, "node--1-k8s-good-eth0");
       const { ipNetworks } = (good.item.value?.spec ?? {}) as { readonly ipNetworks?: unknown };

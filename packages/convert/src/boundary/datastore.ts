@@ -1,0 +1,134 @@
+import { messageOf } from "@bulrush/base";
+import {
+  applyDefaults,
+  CALICO_V3,
+  errorAt,
+  type FieldPath,
+  isBlocking,
+  type Issue,
+  kindFacts,
+  type KubernetesNodeResource,
+  type PodResource,
+  type Resource,
+  validateResource,
+} from "@bulrush/model";
+import { failClosedPolicy } from "../fail-closed/policy.ts";
+import { dropInvalidFields, RECOVERY } from "../fail-closed/recovery.ts";
+import type { ConvertedItem, ItemKey } from "../item/item.ts";
+import { DATASTORE_KINDS, type DatastoreKind } from "../item/kind.ts";
+import { convertClusterNetworkPolicy, hasTierAndSubject } from "../kubernetes/cluster-network-policy.ts";
+import { convertKubernetesPolicy } from "../kubernetes/network-policy.ts";
+import { convertKubernetesNode } from "../kubernetes/node.ts";
+import { convertPod, isVisiblePod, podEndpointName } from "../kubernetes/pod.ts";
+import { convertNamespace, convertServiceAccount, profileName } from "../kubernetes/profile.ts";
+import { isUnscoped } from "../v1/config.ts";
+
+export interface ConversionOptions {
+  /** Derive IPAM blocks and tunnel addresses from the pod CIDRs of nodes. Default false. */
+  readonly usePodCIDR?: boolean;
+  /** FELIX_INTERFACEPREFIX. Default "cali". */
+  readonly interfacePrefix?: string;
+}
+
+/** How a resource is listed as an item. */
+interface Mapping {
+  readonly kind: DatastoreKind;
+  /** The item's name, or undefined to leave the resource out. Runs before validation. Default: the resource's name. */
+  readonly name?: (resource: Resource) => string | undefined;
+  /** Converts a validated resource to v3. The issues concern data encoded in annotations. Default: no conversion. */
+  readonly toV3?: (
+    resource: Resource,
+    options: ConversionOptions,
+  ) => { readonly resource: Resource | undefined; readonly issues?: readonly Issue[] };
+}
+
+const KUBERNETES_MAPPINGS: Readonly<Record<string, Mapping>> = {
+  Pod: {
+    kind: "WorkloadEndpoint",
+    name: (pod) => (isVisiblePod(pod as PodResource) ? podEndpointName(pod as PodResource) : undefined),
+    toV3: (pod, options) => convertPod(pod as PodResource, options),
+  },
+  Node: { kind: "Node", toV3: (node, options) => convertKubernetesNode(node as KubernetesNodeResource, options) },
+  Namespace: { kind: "Profile", name: profileName, toV3: (namespace) => ({ resource: convertNamespace(namespace) }) },
+  ServiceAccount: {
+    kind: "Profile",
+    name: profileName,
+    toV3: (account) => ({ resource: convertServiceAccount(account) }),
+  },
+  NetworkPolicy: { kind: "KubernetesNetworkPolicy", toV3: (policy) => ({ resource: convertKubernetesPolicy(policy) }) },
+  ClusterNetworkPolicy: {
+    kind: "KubernetesClusterNetworkPolicy",
+    toV3: (policy) => ({ resource: convertClusterNetworkPolicy(policy) }),
+  },
+  Service: { kind: "KubernetesService" },
+  EndpointSlice: { kind: "KubernetesEndpointSlice" },
+};
+
+const CALICO_MAPPINGS: Readonly<Record<string, Mapping>> = {
+  ...Object.fromEntries(DATASTORE_KINDS.map((kind) => [kind, { kind }])),
+  IPAMConfiguration: { kind: "IPAMConfig" },
+};
+
+/**
+ * The datastore trust boundary. Validates a Calico or Kubernetes resource, replaces an invalid one as {@link RECOVERY}
+ * specifies, and converts the result to v3. Never throws.
+ *
+ * @returns Undefined for a resource that no driver lists, such as a host-networked or unscheduled pod.
+ */
+export function toItem(resource: Resource, options: ConversionOptions = {}): ConvertedItem | undefined {
+  const facts = kindFacts(resource.apiVersion, resource.kind);
+  const mapping = facts && (facts.apiVersion === CALICO_V3 ? CALICO_MAPPINGS : KUBERNETES_MAPPINGS)[resource.kind];
+  if (mapping === undefined) return undefined;
+  const { kind, toV3 } = mapping;
+  const subject = { kind: resource.kind, namespace: resource.metadata.namespace ?? "", name: resource.metadata.name };
+  const namespace = kind === "Profile" ? "" : subject.namespace;
+  let name: string | undefined = subject.name;
+  try {
+    if (mapping.name) name = mapping.name(resource);
+    if (name === undefined) return undefined;
+    const issues = validateResource(resource);
+    const usable = issues.some(isBlocking) ? fallbackOf(kind, resource, issues) : resource;
+    const converted = usable && toV3 ? toV3(usable, options) : { resource: usable };
+    return { kind, namespace, name, subject, value: converted.resource, issues: issues.concat(converted.issues ?? []) };
+  } catch (error) {
+    const issues = [errorAt([], `Conversion failed: ${messageOf(error)}`)];
+    return { kind, namespace, name: name ?? subject.name, subject, value: undefined, issues };
+  }
+}
+
+function findInvalid(resource: unknown): FieldPath[] {
+  return validateResource(resource)
+    .filter(isBlocking)
+    .map(({ path }) => path);
+}
+
+const ENVELOPE_FIELDS: ReadonlySet<unknown> = new Set(["metadata", "spec", "status"]);
+
+function fallbackOf(kind: DatastoreKind, resource: Resource, issues: readonly Issue[]): Resource | undefined {
+  // Agents must learn that their settings are invalid. If they saw none, they would use the defaults.
+  if (kind === "FelixConfiguration" && isUnscoped(resource.metadata.name)) return resource;
+  const syntax = RECOVERY[kind]?.policy;
+  if (syntax === undefined) return dropInvalidFields(kind, resource, findInvalid);
+  if (kind === "KubernetesClusterNetworkPolicy" && !hasTierAndSubject(resource)) return undefined;
+  const { apiVersion, kind: writtenKind, metadata } = resource;
+  const envelope = { apiVersion, kind: writtenKind, metadata: { name: metadata.name } };
+  // An unknown field beside the spec may be a misindented part of it. Errors in metadata or status affect no verdict.
+  const stray = issues.some((issue) => isBlocking(issue) && !ENVELOPE_FIELDS.has(issue.path[0] ?? "spec"));
+  const findInvalidInSpec = (spec: unknown): FieldPath[] => [
+    ...findInvalid({ ...envelope, spec }).map((path) => path.slice(1)),
+    ...(stray ? [["(unknown)"]] : []),
+  ];
+  // Defaults come first: the directions depend on the rules as written.
+  return { ...resource, spec: failClosedPolicy(syntax, applyDefaults(resource).spec ?? {}, findInvalidInSpec) };
+}
+
+/** Returns the v3 fallback for an item of which only the key is known, if its kind has one. */
+export function unparsableFallback({ kind, name }: ItemKey): Resource | undefined {
+  const resource = { apiVersion: CALICO_V3, kind, metadata: { name } };
+  if (kind === "Tier") return resource;
+  if (kind === "FelixConfiguration" && isUnscoped(name)) return { ...resource, spec: "unparsable" };
+  const syntax = RECOVERY[kind]?.policy;
+  if (syntax === undefined || kind === "KubernetesClusterNetworkPolicy") return undefined;
+  const policy = { ...resource, spec: failClosedPolicy(syntax, undefined, () => []) };
+  return kind === "KubernetesNetworkPolicy" ? convertKubernetesPolicy(policy) : policy;
+}

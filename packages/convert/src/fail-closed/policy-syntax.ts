@@ -1,0 +1,82 @@
+import type { FieldPath } from "@bulrush/model";
+
+/** The names that one policy format uses for the concepts that all formats share. */
+export interface PolicySyntax {
+  readonly rules: readonly [ingress: string, egress: string];
+  /** Dotted paths of the fields that select endpoints, most specific first. */
+  readonly selectors: readonly string[];
+  readonly tier?: string;
+  readonly order?: string;
+  /** The list of directions, and its entries in the order of `rules`. */
+  readonly types?: { readonly field: string; readonly values: readonly [ingress: string, egress: string] };
+  /** The flags that choose the netfilter hook. */
+  readonly flags?: readonly [applyOnForward: string, ...others: string[]];
+  /** Fields that do not affect any verdict. */
+  readonly hints: readonly string[];
+  /** The deny action. Absent if the format only has allow rules. */
+  readonly deny?: string;
+  /** Whether a rule without an action allows. */
+  readonly allowsByDefault: boolean;
+  /** Maps an invalid field of a rule to the conditions to remove, so that the rule matches a superset of packets. */
+  readonly conditionsOf: (path: FieldPath) => FieldPath[];
+}
+
+const POD_CONDITIONS = ["selector", "notSelector", "serviceAccounts"];
+const PEER_CONDITIONS = new Set<unknown>([...POD_CONDITIONS, "nets", "notNets", "ports", "notPorts", "services"]);
+
+/** The spec of a Calico v3 policy: namespaced or global, staged or enforced. */
+export const CALICO_SYNTAX: PolicySyntax = {
+  rules: ["ingress", "egress"],
+  selectors: ["selector", "namespaceSelector", "serviceAccountSelector"],
+  tier: "tier",
+  order: "order",
+  types: { field: "types", values: ["Ingress", "Egress"] },
+  flags: ["applyOnForward", "doNotTrack", "preDNAT"],
+  hints: ["performanceHints", "stagedAction"],
+  deny: "Deny",
+  allowsByDefault: false,
+  conditionsOf(path) {
+    const [side, field] = path;
+    if ((side !== "source" && side !== "destination") || field === undefined) return [path.slice(0, 1)];
+    if (PEER_CONDITIONS.has(field)) return [[side, field]];
+    // Without an invalid or misspelled namespaceSelector, the pod conditions would narrow to the policy's namespace.
+    return [field, ...POD_CONDITIONS].map((name) => [side, name]);
+  },
+};
+
+/** The spec of a Kubernetes NetworkPolicy or a StagedKubernetesNetworkPolicy. */
+export const KUBERNETES_SYNTAX: PolicySyntax = {
+  rules: ["ingress", "egress"],
+  selectors: ["podSelector"],
+  types: { field: "policyTypes", values: ["Ingress", "Egress"] },
+  hints: ["stagedAction"],
+  allowsByDefault: true,
+  conditionsOf: () => [],
+};
+
+/** The spec of a Kubernetes ClusterNetworkPolicy. */
+export const CLUSTER_SYNTAX: PolicySyntax = {
+  rules: ["ingress", "egress"],
+  selectors: ["subject.pods.podSelector", "subject.pods.namespaceSelector", "subject"],
+  order: "priority",
+  hints: [],
+  deny: "Deny",
+  allowsByDefault: false,
+  // As in Calico, a rule with invalid ports denies every peer.
+  conditionsOf: (path) => (path[0] === "protocols" ? [["protocols"], ["from"], ["to"]] : [path.slice(0, 1)]),
+};
+
+/** A v1 policy value. */
+export const V1_SYNTAX: PolicySyntax = {
+  rules: ["inbound_rules", "outbound_rules"],
+  selectors: ["selector"],
+  tier: "tier",
+  order: "order",
+  types: { field: "types", values: ["ingress", "egress"] },
+  flags: ["apply_on_forward", "untracked", "pre_dnat"],
+  hints: ["namespace", "performance_hints", "staged_action", "annotations"],
+  deny: "deny",
+  allowsByDefault: true,
+  // A service without its namespace would match nothing.
+  conditionsOf: ([field = ""]) => [[field], [String(field).replace(/_service_ns$/, "_service")]],
+};

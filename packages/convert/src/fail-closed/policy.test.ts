@@ -1,0 +1,78 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { applyDefaults, CALICO_V3, type Policy, type Resource, type Update } from "@bulrush/model";
+import { createWireValidator } from "../boundary/wire.ts";
+import { convertResources } from "../store/convert-resources.ts";
+
+const SPEC = { tier: "security", order: 100, selector: "role == 'edge'", ingress: [{ action: "Allow" }] };
+const DENY = { action: "deny" };
+
+function convert(spec: object, overrides: Partial<Resource> = {}): Update {
+  const resource = { apiVersion: CALICO_V3, kind: "GlobalNetworkPolicy", metadata: { name: "p" }, spec, ...overrides };
+  const update = convertResources([applyDefaults(resource)]).updates.find(({ key }) => key.type === "Policy");
+  assert.ok(update);
+  return update;
+}
+
+const policyOf = (spec: object, overrides?: Partial<Resource>): Policy => convert(spec, overrides).value as Policy;
+
+const FAULTS: readonly (readonly [v3: object, v1: object])[] = [
+  [{ tier: "no such name" }, { tier: "no such name" }],
+  [{ order: "ten" }, { order: "ten" }],
+  [{ selector: "(" }, { selector: "(" }],
+  [{ types: ["Inbound"] }, { types: ["inbound"] }],
+  [{ applyOnForward: "yes" }, { apply_on_forward: "yes" }],
+  [
+    { doNotTrack: true, preDNAT: true },
+    { untracked: true, pre_dnat: true },
+  ],
+  [{ egress: "none" }, { outbound_rules: "none" }],
+];
+
+for (const [v3, v1] of FAULTS) {
+  test(`both trust boundaries produce the same fallback for ${JSON.stringify(v3)}`, () => {
+    const valid = convert(SPEC);
+    const [received] = createWireValidator(() => {})([{ ...valid, value: { ...(valid.value as Policy), ...v1 } }]);
+    assert.deepEqual(received?.value, policyOf({ ...SPEC, ...v3 }));
+  });
+}
+
+for (const fault of [{ applyOnForward: "yes" }, { types: 1 }, { namespaceSelector: "(" }, { ingres: [] }]) {
+  test(`keeps the valid selector, tier and order despite ${JSON.stringify(fault)}`, () => {
+    const { selector, tier, order, inbound_rules } = policyOf({ ...SPEC, ...fault });
+    assert.deepEqual([selector, tier, order], [SPEC.selector, SPEC.tier, SPEC.order]);
+    assert.ok(inbound_rules.every(({ action }) => action === "deny"));
+  });
+}
+
+test("enforces the direction of a malformed rule list when the types were defaulted", () => {
+  const { types, outbound_rules } = policyOf({ ...SPEC, egress: { action: "Deny" } });
+  assert.deepEqual([types, outbound_rules], [["ingress", "egress"], [DENY]]);
+});
+
+test("does not narrow a deny rule to its own namespace when namespaceSelector is misspelled", () => {
+  const ingress = [{ action: "Deny", source: { namespaceSelecter: "all()", selector: "has(bad)" } }];
+  const policy = policyOf({ ingress }, { kind: "NetworkPolicy", metadata: { name: "p", namespace: "shop" } });
+  assert.deepEqual(policy.inbound_rules, [DENY]);
+});
+
+test("does not widen a valid rule that shares a YAML anchor with an invalid one", () => {
+  const destination = { ports: [80] };
+  const ingress = [
+    { action: "Allow", protocol: "TCP", destination },
+    { action: "Deny", destination },
+  ];
+  assert.deepEqual(policyOf({ ingress }).inbound_rules, [{ action: "allow", protocol: "tcp", dst_ports: [80] }, DENY]);
+});
+
+test("fails closed when there are too many errors for validation to locate them", () => {
+  const junk = Array.from({ length: 50_001 }, () => 1);
+  const policy = policyOf({ ...SPEC, ingress: [{ action: "Deny", source: { nets: junk } }], types: junk });
+  assert.deepEqual([policy.selector, policy.inbound_rules], [SPEC.selector, [DENY, DENY]]);
+});
+
+test("keeps the selector when a namespace label is too long to be prefixed", () => {
+  const ingress = [{ action: "Allow", source: { namespaceSelector: `has(${"a".repeat(512)})` } }];
+  const [received] = createWireValidator(() => {})([convert({ ...SPEC, ingress })]);
+  assert.equal((received?.value as Policy | undefined)?.selector, SPEC.selector);
+});

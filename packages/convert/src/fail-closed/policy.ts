@@ -1,0 +1,100 @@
+import { type FieldPath, isObject, type JsonObject } from "@bulrush/model";
+import type { PolicySyntax } from "./policy-syntax.ts";
+import { type FindInvalid, prune } from "./prune.ts";
+
+/** Sorts before every valid order, and survives JSON. */
+const FIRST_ORDER = -Number.MAX_VALUE;
+
+type Role = "selector" | "tier" | "order" | "types" | "flag" | "hint" | "unknown";
+
+/**
+ * Converts an invalid policy to one in the same format that allows nothing that the intended policy could have denied.
+ * Every valid selector, tier and order is kept.
+ *
+ * | Invalid field | Result |
+ * |---|---|
+ * | In an allow or log rule | The rule is dropped. |
+ * | In any other rule | The rule denies everything that its valid conditions match. |
+ * | A rule list | That direction denies everything. |
+ * | A selector (*) | The selector is removed. The namespace and the other selectors still apply. |
+ * | The order (*) | The policy is first in its tier. |
+ * | The types (*) | The policy applies to both directions. |
+ * | A hook flag (*) | The flag is removed, and the policy also applies to forwarded traffic. |
+ * | The tier (*) | The policy is first in the default tier, and ends with a deny rule in place of its tier's. |
+ * | An unknown field, or the whole policy (*) | Both directions end with a deny rule. |
+ * | A hint | The hint is removed. |
+ *
+ * (*) The policy may now apply where it was not intended to, so its allow rules are dropped and its pass rules deny.
+ *
+ * @param findInvalid Validates a policy in this format. It is also called with parts of `written`.
+ */
+export function failClosedPolicy(syntax: PolicySyntax, written: unknown, findInvalid: FindInvalid): JsonObject {
+  const { rules: lists, order, types, flags, deny } = syntax;
+  const fields = isObject(written) ? written : {};
+  const header: JsonObject = { ...fields, [lists[0]]: [], [lists[1]]: [] };
+  const isInvalidAlone = (field: string): boolean =>
+    findInvalid({ [field]: header[field] }).some((path) => path.length === 0 || path[0] === field);
+  const { value: policy, invalid } = prune(header, findInvalid, (path) => {
+    if (path.length > 0) return [selectorAt(syntax, path) ?? path.slice(0, 1)];
+    // Validation gave up on locating the errors.
+    return Object.keys(header)
+      .filter(isInvalidAlone)
+      .map((field) => [field]);
+  });
+  const faults = new Set<Role>(isObject(written) ? invalid.map((path) => roleOf(syntax, path)) : ["unknown"]);
+  faults.delete("hint");
+
+  if (order && (faults.has("order") || faults.has("tier"))) policy[order] = FIRST_ORDER;
+  if (types && (faults.has("types") || faults.has("unknown"))) policy[types.field] = types.values;
+  if (flags && faults.has("flag")) policy[flags[0]] = true;
+
+  for (const [direction, list] of lists.entries()) {
+    const findInvalidInRule: FindInvalid = (rule) =>
+      findInvalid({ [list]: [rule] })
+        .filter((path) => path.length === 0 || (path[0] === list && path[1] === 0))
+        .map((path) => path.slice(2));
+    const rules = fields[list] ?? [];
+    const isList = Array.isArray(rules);
+    const closed = isList
+      ? rules.flatMap((rule) => failClosedRule(syntax, rule, findInvalidInRule, faults.size > 0))
+      : [];
+    if (deny && (!isList || faults.has("tier") || faults.has("unknown"))) closed.push({ action: deny });
+    policy[list] = closed;
+
+    // Defaulting derives the types from the rule lists, and overlooks a malformed one.
+    const enabled = types && policy[types.field];
+    if (!isList && types && Array.isArray(enabled) && enabled.length > 0)
+      policy[types.field] = [...new Set([...enabled, types.values[direction]])];
+  }
+  return policy;
+}
+
+/** Returns the rule, a deny rule that matches at least the same packets, or nothing. */
+function failClosedRule(syntax: PolicySyntax, rule: unknown, findInvalid: FindInvalid, denyOnly: boolean): unknown[] {
+  const action = actionOf(syntax, rule);
+  if (findInvalid(rule).length === 0 && (!denyOnly || action === "log")) return [rule];
+  if (syntax.deny === undefined || ["allow", "accept", "log"].includes(action)) return [];
+  const denyAll = { action: syntax.deny };
+  const { value, invalid } = prune({ ...(isObject(rule) && rule), ...denyAll }, findInvalid, syntax.conditionsOf);
+  return [invalid.some((path) => path.length === 0) ? denyAll : value];
+}
+
+function actionOf({ allowsByDefault }: PolicySyntax, rule: unknown): string {
+  const action = isObject(rule) ? (rule["action"] ?? "") : undefined;
+  if (action === "" && allowsByDefault) return "allow";
+  return typeof action === "string" ? action.toLowerCase() : "";
+}
+
+function selectorAt({ selectors }: PolicySyntax, path: FieldPath): FieldPath | undefined {
+  return selectors.map((name) => name.split(".")).find((prefix) => prefix.every((part, i) => part === path[i]));
+}
+
+function roleOf(syntax: PolicySyntax, path: FieldPath): Role {
+  const field = String(path[0]);
+  if (selectorAt(syntax, path)) return "selector";
+  if (field === syntax.tier) return "tier";
+  if (field === syntax.order) return "order";
+  if (field === syntax.types?.field) return "types";
+  if (syntax.flags?.includes(field)) return "flag";
+  return syntax.hints.includes(field) ? "hint" : "unknown";
+}

@@ -1,0 +1,60 @@
+import type { FieldPath } from "@bulrush/model";
+import type { DatastoreKind } from "../item/kind.ts";
+import { CALICO_SYNTAX, CLUSTER_SYNTAX, KUBERNETES_SYNTAX, type PolicySyntax } from "./policy-syntax.ts";
+import { type FindInvalid, prune } from "./prune.ts";
+
+interface Recovery {
+  /** Set where a missing or partial object could allow denied traffic, or restart agents. */
+  readonly keepLastGood?: true;
+  /** The fallback is the fail-closed policy. */
+  readonly policy?: PolicySyntax;
+  /** The fallback is the object without its invalid fields, provided that they are all within these. */
+  readonly droppable?: "any" | readonly string[];
+}
+
+/** How both trust boundaries recover from an invalid object. An invalid object of any other kind counts as absent. */
+export const RECOVERY: Readonly<Partial<Record<DatastoreKind, Recovery>>> = {
+  NetworkPolicy: { keepLastGood: true, policy: CALICO_SYNTAX },
+  GlobalNetworkPolicy: { keepLastGood: true, policy: CALICO_SYNTAX },
+  StagedNetworkPolicy: { keepLastGood: true, policy: CALICO_SYNTAX },
+  StagedGlobalNetworkPolicy: { keepLastGood: true, policy: CALICO_SYNTAX },
+  KubernetesNetworkPolicy: { keepLastGood: true, policy: KUBERNETES_SYNTAX },
+  StagedKubernetesNetworkPolicy: { keepLastGood: true, policy: KUBERNETES_SYNTAX },
+  KubernetesClusterNetworkPolicy: { keepLastGood: true, policy: CLUSTER_SYNTAX },
+  // Without an order a tier is last, and without a default action it denies.
+  Tier: { keepLastGood: true, droppable: "any" },
+  NetworkSet: { keepLastGood: true, droppable: "any" },
+  GlobalNetworkSet: { keepLastGood: true, droppable: "any" },
+  HostEndpoint: { keepLastGood: true, droppable: "any" },
+  ClusterInformation: { keepLastGood: true, droppable: "any" },
+  IPPool: { keepLastGood: true, droppable: ["blockSize", "nodeSelector", "namespaceSelector"] },
+  FelixConfiguration: { keepLastGood: true },
+  // A missing profile denies everything.
+  Profile: { keepLastGood: true },
+  Node: { droppable: "any" },
+  // A stale endpoint would keep an address that another pod may have by now. A missing one gets no traffic.
+  WorkloadEndpoint: { droppable: ["containers", "initContainers", "mac", "qosControls"] },
+};
+
+/** The result of validating one version of an object: usable as written, replaced by a fallback, or neither. */
+export type Validity = "valid" | "fallback" | "unusable";
+
+const RANK: Readonly<Record<Validity, number>> = { unusable: 0, fallback: 1, valid: 2 };
+
+/** Whether the `current` version of an object stays in effect instead of the `next`. A deletion always takes effect. */
+export function keepsLastGood(kind: DatastoreKind, current: Validity, next: Validity): boolean {
+  return RANK[next] < RANK[current] && RECOVERY[kind]?.keepLastGood === true;
+}
+
+/** Returns `value` without its invalid fields and list entries, or undefined if its kind cannot do without them. */
+export function dropInvalidFields<T>(kind: DatastoreKind, value: T, findInvalid: FindInvalid): T | undefined {
+  const droppable = RECOVERY[kind]?.droppable ?? [];
+  const pruned = prune(value, findInvalid, (path): FieldPath[] => {
+    // Dropping a label would change which policies select the object.
+    if (path.includes("labels")) return [];
+    if (droppable !== "any" && !droppable.some((field) => path.includes(field))) return [];
+    const entry = path.findLastIndex((part) => typeof part === "number");
+    return [entry < 0 ? path : path.slice(0, entry + 1)];
+  });
+  return pruned.isValid ? pruned.value : undefined;
+}

@@ -1,0 +1,65 @@
+import type { EntityRule, Port, RuleSpec } from "@bulrush/model";
+
+/** A numeric port range, both ends included, or the name of a port. */
+export type KubernetesPort = readonly [low: number, high: number] | string;
+
+export type Direction = "ingress" | "egress";
+
+export interface PortMatch {
+  /** Empty for any protocol. */
+  readonly protocol: string;
+  /** Undefined for all ports of the protocol. */
+  readonly port: KubernetesPort | undefined;
+}
+
+/**
+ * Expands a Kubernetes rule to one v3 rule for each protocol and peer, sorted by protocol. A v3 rule has one protocol,
+ * and all of its conditions must hold. An empty list of peers or ports matches everything.
+ */
+export function expandRule(
+  base: RuleSpec,
+  direction: Direction,
+  peers: readonly EntityRule[],
+  matches: readonly PortMatch[],
+): RuleSpec[] {
+  const byProtocol = Map.groupBy(matches, ({ protocol }) => protocol);
+  const protocols = matches.length > 0 ? [...byProtocol.keys()].sort() : [""];
+  return protocols.flatMap((protocol) => {
+    const ports = byProtocol.get(protocol)?.map(({ port }) => port);
+    const destination = ports?.every((port) => port !== undefined) ? { ports: mergePorts(ports) } : {};
+    const rule = protocol === "" ? base : { ...base, protocol };
+    return (peers.length > 0 ? peers : [{}]).map((peer) =>
+      direction === "ingress"
+        ? { ...rule, source: peer, destination }
+        : { ...rule, destination: { ...peer, ...destination } },
+    );
+  });
+}
+
+/**
+ * Ports in their shortest form: named ones first as they came, then numbers in ascending order, with neighbours and
+ * overlaps made one range.
+ */
+export function mergePorts(ports: readonly KubernetesPort[]): Port[] {
+  const names = new Set<string>();
+  const ranges: (readonly [low: number, high: number])[] = [];
+  for (const port of ports) {
+    if (typeof port !== "string") ranges.push(port);
+    else names.add(port);
+  }
+  const out: Port[] = [...names];
+  if (ranges.length > 1) ranges.sort((a, b) => a[0] - b[0]);
+  let [low, high] = ranges[0] ?? [0, 0];
+  for (const range of ranges) {
+    if (range[0] > high + 1) {
+      out.push(portSpec(low, high));
+      [low, high] = range;
+    } else if (range[1] > high) high = range[1];
+  }
+  if (ranges.length > 0) out.push(portSpec(low, high));
+  return out;
+}
+
+function portSpec(low: number, high: number): Port {
+  return low === high ? low : `${low}:${high}`;
+}

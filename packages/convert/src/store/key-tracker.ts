@@ -1,0 +1,172 @@
+import { compareStrings, messageOf } from "@bulrush/base";
+import {
+  errorAt,
+  formatKey,
+  isBlocking,
+  type Issue,
+  type Key,
+  type Update,
+  type Value,
+  warningAt,
+} from "@bulrush/model";
+import { unparsableFallback } from "../boundary/datastore.ts";
+import { keepsLastGood, RECOVERY, type Validity } from "../fail-closed/recovery.ts";
+import type { ConvertedItem, ItemKey } from "../item/item.ts";
+import type { Converter, KeyValue } from "../v1/converter.ts";
+
+/** The version of an item that is in effect. */
+interface Entry {
+  readonly revision: string;
+  readonly validity: Validity;
+  readonly keys: readonly Key[];
+  /** The last full list that included the item. */
+  generation: number;
+}
+
+/** One item's value for a key that several items may produce. */
+interface Claim {
+  readonly id: string;
+  readonly revision: string;
+  readonly value: Value;
+}
+
+export interface TrackedChange {
+  readonly updates: readonly Update[];
+  /** The item's own issues, and those found while converting it. */
+  readonly issues: readonly Issue[];
+  /** Describes how blocking issues were handled. */
+  readonly effect?: string;
+}
+
+/** These keys derive from a CIDR rather than the item's name, so two items can collide. */
+const SHARED_KEYS: ReadonlySet<Key["type"]> = new Set(["IPPool", "Block", "BlockAffinity"]);
+
+/**
+ * Turns changes to the items of one kind into v1 updates. It skips unchanged revisions, keeps the last good version of
+ * an invalid item, and deletes keys that an item no longer produces. It stores values only for shared keys.
+ *
+ * Invariant: the consumer holds exactly the keys in `#entries`. For a shared key it holds the first of its `#claims`,
+ * which are sorted by item name, so that every replica picks the same one.
+ */
+export class KeyTracker {
+  readonly #convert: Converter;
+  readonly #entries = new Map<string, Entry>();
+  readonly #claims = new Map<string, readonly Claim[]>();
+  #generation = 0;
+  #size = 0;
+
+  constructor(convert: Converter) {
+    this.#convert = convert;
+  }
+
+  /** The number of keys that the consumer holds. */
+  get size(): number {
+    return this.#size;
+  }
+
+  /** Records an added or modified item. Equal revisions of an item must have equal contents. Never throws. */
+  set(item: ConvertedItem, revision: string): TrackedChange {
+    const id = idOf(item);
+    const { pairs, validity, issues } = this.#pairsOf(item);
+    const current = this.#entries.get(id);
+    if (current !== undefined) {
+      current.generation = this.#generation;
+      if (keepsLastGood(item.kind, current.validity, validity))
+        return { updates: [], issues, effect: "keeping the last good version" };
+    }
+    let updates: Update[] = [];
+    if (current?.revision !== revision || current.validity !== validity) {
+      updates = this.#replace(id, pairs, revision);
+      this.#entries.set(id, { revision, validity, keys: pairs.map(({ key }) => key), generation: this.#generation });
+    }
+    for (const { key } of pairs) {
+      const owner = SHARED_KEYS.has(key.type) ? this.#claims.get(formatKey(key))?.[0]?.id : id;
+      if (owner !== id) issues.push(warningAt([], `Not in use: "${owner}" has the same ${key.type} key`));
+    }
+    if (validity === "valid") return { updates, issues };
+    if (pairs.length === 0) return { updates, issues, effect: "resource ignored" };
+    return { updates, issues, effect: failsClosed(item) ? "failing closed" : "field ignored" };
+  }
+
+  delete(item: ItemKey, revision: string): Update[] {
+    return this.#delete(idOf(item), revision);
+  }
+
+  /** Starts a full list. Every key stays until `finishResync`, so a failed list can simply start again. */
+  startResync(): void {
+    this.#generation++;
+  }
+
+  /** Deletes the items that were not set since `startResync`. */
+  finishResync(revision: string): Update[] {
+    const stale = this.#entries.entries().filter(([, entry]) => entry.generation < this.#generation);
+    return [...stale].flatMap(([id]) => this.#delete(id, revision));
+  }
+
+  #delete(id: string, revision: string): Update[] {
+    const updates = this.#replace(id, [], revision);
+    this.#entries.delete(id);
+    return updates;
+  }
+
+  #pairsOf(item: ConvertedItem): { pairs: KeyValue[]; validity: Validity; issues: Issue[] } {
+    const issues = [...(item.issues ?? [])];
+    try {
+      if (item.value !== undefined)
+        return {
+          pairs: this.#convert(item.value, item),
+          validity: issues.some(isBlocking) ? "fallback" : "valid",
+          issues,
+        };
+    } catch (error) {
+      issues.push(errorAt([], `Conversion failed: ${messageOf(error)}`));
+    }
+    const fallback = unparsableFallback(item);
+    return { pairs: fallback ? this.#convert(fallback, item) : [], validity: "unusable", issues };
+  }
+
+  /** Returns the updates that replace an item's current keys with `pairs`, deletions first. */
+  #replace(id: string, pairs: readonly KeyValue[], revision: string): Update[] {
+    const obsolete = new Map(this.#entries.get(id)?.keys.map((key) => [formatKey(key), key]));
+    const writes = pairs.map(({ key, value }): Update => {
+      const path = formatKey(key);
+      return { key, path, value, revision, type: obsolete.delete(path) ? "updated" : "new" };
+    });
+    const deletions = [...obsolete].map(
+      ([path, key]): Update => ({ key, path, value: undefined, revision, type: "deleted" }),
+    );
+    const updates = [...deletions, ...writes].flatMap((update) =>
+      SHARED_KEYS.has(update.key.type) ? this.#arbitrate(id, update) : update,
+    );
+    for (const { type } of updates) {
+      if (type === "new") this.#size++;
+      if (type === "deleted") this.#size--;
+    }
+    return updates;
+  }
+
+  /** Records an item's update of a shared key, and returns the change that the consumer sees, if any. */
+  #arbitrate(id: string, update: Update): Update[] {
+    const { path, value, revision } = update;
+    const before = this.#claims.get(path) ?? [];
+    const claims = before.filter((claim) => claim.id !== id);
+    if (value !== undefined) claims.push({ id, revision, value });
+    const [winner] = claims.sort((a, b) => compareStrings(a.id, b.id));
+    if (winner === undefined) {
+      this.#claims.delete(path);
+      return [update];
+    }
+    this.#claims.set(path, claims);
+    if (winner === before[0]) return [];
+    return [{ ...update, value: winner.value, revision: winner.revision, type: before.length > 0 ? "updated" : "new" }];
+  }
+}
+
+function idOf({ namespace, name }: ItemKey): string {
+  // join() creates a flat string. A template literal would keep both parts alive.
+  return namespace === "" ? name : [namespace, name].join("/");
+}
+
+function failsClosed({ kind }: ItemKey): boolean {
+  return kind === "Tier" || RECOVERY[kind]?.policy !== undefined;
+}

@@ -1,0 +1,38 @@
+import { felixParametersOf } from "@bulrush/config";
+import type { ClusterInformationSpec, ResourceOf } from "@bulrush/model";
+import { type Converter, type KeyValue, passThrough } from "./converter.ts";
+
+type Parameter = readonly [name: string, value: string | undefined];
+
+/** Returns one pair for each parameter that is set: for the given node, or global if `hostname` is undefined. */
+export function configPairs(hostname: string | undefined, parameters: Iterable<Parameter>): KeyValue[] {
+  const scope =
+    hostname === undefined ? ({ type: "GlobalConfig" } as const) : ({ type: "HostConfig", hostname } as const);
+  return [...parameters].flatMap(([name, value]) => (value ? [{ key: { ...scope, name }, value }] : []));
+}
+
+function hostnameOf(resourceName: string): string | undefined {
+  return /^node\.(.+)$/.exec(resourceName)?.[1];
+}
+
+/** Whether a configuration applies by its name, `default` or `node.<hostname>`, rather than by a node selector. */
+export function isUnscoped(resourceName: string): boolean {
+  return resourceName === "default" || hostnameOf(resourceName) !== undefined;
+}
+
+/** A configuration with a node selector is sent unchanged, because each agent evaluates the selector. */
+export const convertFelixConfiguration: Converter = (resource, item) =>
+  isUnscoped(item.name) ? configPairs(hostnameOf(item.name), felixParametersOf(resource)) : passThrough(resource, item);
+
+export const convertClusterInformation: Converter<ResourceOf<ClusterInformationSpec>> = ({ spec }, { name }) => {
+  if (!isUnscoped(name)) return [];
+  const pairs = configPairs(hostnameOf(name), [
+    ["ClusterGUID", spec?.clusterGUID],
+    ["ClusterType", spec?.clusterType],
+    ["CalicoVersion", spec?.calicoVersion],
+    ["Variant", spec?.variant],
+  ]);
+  if (name === "default" && typeof spec?.datastoreReady === "boolean")
+    pairs.push({ key: { type: "ReadyFlag" }, value: spec.datastoreReady });
+  return pairs;
+};

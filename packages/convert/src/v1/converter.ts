@@ -1,0 +1,15 @@
+import type { Key, Resource, ResourceKind, Value } from "@bulrush/model";
+import type { ItemKey } from "../item/item.ts";
+
+export interface KeyValue {
+  readonly key: Key;
+  readonly value: Value;
+}
+
+/** Maps a validated v3 resource to all of its v1 key-value pairs. */
+export type Converter<R extends Resource = Resource> = (resource: R, item: ItemKey) => KeyValue[];
+
+/** Sends a resource unchanged, under a key of its own kind. */
+export const passThrough: Converter = (value, { kind, namespace, name }) => [
+  { key: { type: "Resource", kind: kind as ResourceKind, namespace, name }, value },
+];

@@ -1,0 +1,49 @@
+import type { DatastoreKind } from "../item/kind.ts";
+import { convertKubernetesPolicy } from "../kubernetes/network-policy.ts";
+import { convertClusterInformation, convertFelixConfiguration } from "./config.ts";
+import { type Converter, passThrough } from "./converter.ts";
+import { convertHostEndpoint, convertNetworkSet, workloadEndpointConverter } from "./endpoints.ts";
+import { blockAffinityConverter, convertBlock, convertIPPool } from "./ipam.ts";
+import { nodeConverter } from "./node.ts";
+import { convertPolicy, convertProfile, convertTier } from "./policy.ts";
+
+export interface ConverterOptions {
+  /** Derive IPAM blocks from the pod CIDRs of nodes. Default false. */
+  readonly usePodCIDR?: boolean;
+  /** Convert only the block affinities of this node. Default: all nodes. */
+  readonly nodeName?: string;
+}
+
+/** Returns the v3-to-v1 conversion of a kind. Kinds that agents do not read convert to nothing. */
+export function converterOf(kind: DatastoreKind, { usePodCIDR = false, nodeName = "" }: ConverterOptions): Converter {
+  const converters: Partial<Record<DatastoreKind, Converter<never>>> = {
+    NetworkPolicy: convertPolicy,
+    GlobalNetworkPolicy: convertPolicy,
+    StagedNetworkPolicy: convertPolicy,
+    StagedGlobalNetworkPolicy: convertPolicy,
+    KubernetesNetworkPolicy: convertPolicy,
+    KubernetesClusterNetworkPolicy: convertPolicy,
+    StagedKubernetesNetworkPolicy: (policy, item) => convertPolicy(convertKubernetesPolicy(policy), item),
+    Tier: convertTier,
+    Profile: convertProfile,
+    WorkloadEndpoint: workloadEndpointConverter(),
+    HostEndpoint: convertHostEndpoint,
+    NetworkSet: convertNetworkSet,
+    GlobalNetworkSet: convertNetworkSet,
+    IPPool: convertIPPool,
+    IPAMBlock: convertBlock,
+    BlockAffinity: blockAffinityConverter(nodeName),
+    Node: nodeConverter(usePodCIDR),
+    ClusterInformation: convertClusterInformation,
+    FelixConfiguration: convertFelixConfiguration,
+    BGPConfiguration: passThrough,
+    BGPPeer: passThrough,
+    BGPFilter: passThrough,
+    LiveMigration: passThrough,
+    KubernetesEndpointSlice: passThrough,
+    KubernetesService: passThrough,
+    CalicoNodeStatus: passThrough,
+  };
+  // Validation has established that an item's value has the type of its kind.
+  return (converters[kind] as Converter | undefined) ?? (() => []);
+}

@@ -1,0 +1,134 @@
+import {
+  type EndpointPort,
+  type EndpointPortSpec,
+  type HostEndpoint,
+  type HostEndpointSpec,
+  NAMESPACE_LABEL,
+  NAMESPACE_LABEL_PREFIX,
+  NAMESPACE_PROFILE_PREFIX,
+  type NetworkSetSpec,
+  parseProtocol,
+  type ResourceMetadata,
+  type ResourceOf,
+  SERVICE_ACCOUNT_LABEL,
+  SERVICE_ACCOUNT_LABEL_PREFIX,
+  type StringMap,
+  type WorkloadEndpoint,
+  type WorkloadEndpointKey,
+  type WorkloadEndpointResource,
+  type WorkloadEndpointSpec,
+} from "@bulrush/model";
+import { parseDscp } from "@bulrush/config";
+import { normalizeAddress, normalizeCidr } from "../item/addresses.ts";
+import { clampQosControls } from "../kubernetes/qos.ts";
+import { parseWorkloadName } from "../kubernetes/workload-name.ts";
+import type { Converter } from "./converter.ts";
+import { SharedParts } from "./shared-parts.ts";
+import { sortedMap } from "./sorted-map.ts";
+
+const NONE: readonly string[] = [];
+const NO_LABELS: StringMap = {};
+
+type Writable<T> = { -readonly [K in keyof T]: T[K] };
+
+const isIPv6 = (text: string): boolean => text.includes(":");
+const isIPv4 = (text: string): boolean => !isIPv6(text);
+
+/** Converts workload endpoints, sharing equal labels and lists among them. One without addresses has no v1 form. */
+export function workloadEndpointConverter(): Converter<WorkloadEndpointResource> {
+  const parts = new SharedParts();
+  return ({ metadata, spec }, item) => {
+    const name = parseWorkloadName(item.name);
+    if (!name?.endpoint) throw new RangeError("The name must have the form node-orchestrator-workload-endpoint");
+    if (!spec?.ipNetworks?.length) return [];
+    const key: WorkloadEndpointKey = {
+      type: "WorkloadEndpoint",
+      hostname: parts.text(name.node),
+      orchestrator: parts.text(name.orchestrator),
+      // join() creates a flat string. A template literal would keep both parts alive.
+      workload: [item.namespace, name.workload].join("/"),
+      endpoint: parts.text(name.endpoint),
+    };
+    return [{ key, value: workloadEndpointOf(metadata, spec, parts) }];
+  };
+}
+
+function workloadEndpointOf(
+  metadata: ResourceMetadata,
+  spec: WorkloadEndpointSpec,
+  parts: SharedParts,
+): WorkloadEndpoint {
+  const networks = (spec.ipNetworks ?? NONE).map(normalizeCidr);
+  const endpoint: Writable<WorkloadEndpoint> = {
+    state: "active",
+    name: spec.interfaceName ?? "",
+    profile_ids: parts.plain(spec.profiles ?? NONE),
+    ipv4_nets: networks.some(isIPv4) ? networks.filter(isIPv4) : NONE,
+    ipv6_nets: networks.some(isIPv6) ? networks.filter(isIPv6) : NONE,
+    labels: parts.map(metadata.labels ?? NO_LABELS, spec.serviceAccountName ?? "", workloadLabels),
+  };
+  if (spec.mac) endpoint.mac = spec.mac;
+  for (const { internalIP, externalIP } of spec.ipNATs ?? []) {
+    const nat = { int_ip: normalizeAddress(internalIP), ext_ip: normalizeAddress(externalIP) };
+    const field = isIPv6(nat.ext_ip) ? "ipv6_nat" : "ipv4_nat";
+    endpoint[field] = [...(endpoint[field] ?? []), nat];
+  }
+  if (spec.ipv4Gateway) endpoint.ipv4_gateway = normalizeAddress(spec.ipv4Gateway);
+  if (spec.ipv6Gateway) endpoint.ipv6_gateway = normalizeAddress(spec.ipv6Gateway);
+  const ports = namedPorts(spec.ports ?? []);
+  if (ports.length > 0) endpoint.ports = parts.plain(ports);
+  if (metadata.generateName) endpoint.generate_name = parts.text(metadata.generateName);
+  if (spec.allowSpoofedSourcePrefixes?.length)
+    endpoint.allow_spoofed_source_ips = spec.allowSpoofedSourcePrefixes.map(normalizeCidr);
+  const annotations = sortedMap(metadata.annotations ?? {});
+  if (annotations.size > 0) endpoint.annotations = annotations;
+  const controls = spec.qosControls && clampQosControls(spec.qosControls);
+  if (controls) endpoint.qosControls = controls;
+  return endpoint;
+}
+
+/** Drops labels that only profiles may set, so that a workload cannot claim another namespace or service account. */
+function workloadLabels(labels: StringMap, serviceAccount: string): ReadonlyMap<string, string> {
+  const out = sortedMap(labels, serviceAccount === "" ? undefined : [[SERVICE_ACCOUNT_LABEL, serviceAccount]]);
+  for (const name of out.keys())
+    if (name.startsWith(NAMESPACE_LABEL_PREFIX) || name.startsWith(SERVICE_ACCOUNT_LABEL_PREFIX)) out.delete(name);
+  return out;
+}
+
+function namedPorts(ports: readonly EndpointPortSpec[]): EndpointPort[] {
+  return ports.flatMap(({ name, protocol, port }) =>
+    name ? [{ name, protocol: parseProtocol(protocol), port } as EndpointPort] : [],
+  );
+}
+
+export const convertHostEndpoint: Converter<Required<ResourceOf<HostEndpointSpec>>> = (
+  { metadata, spec },
+  { name },
+) => {
+  const addresses = (spec.expectedIPs ?? []).map(normalizeAddress);
+  const ports = namedPorts(spec.ports ?? []);
+  const dscp = parseDscp(metadata.annotations?.["qos.projectcalico.org/dscp"]);
+  const value: HostEndpoint = {
+    name: spec.interfaceName ?? "",
+    expected_ipv4_addrs: addresses.filter(isIPv4),
+    expected_ipv6_addrs: addresses.filter(isIPv6),
+    labels: sortedMap(metadata.labels ?? {}),
+    profile_ids: spec.profiles ?? [],
+    ...(ports.length > 0 && { ports }),
+    ...(dscp !== undefined && { qosControls: { dscp } }),
+  };
+  return [{ key: { type: "HostEndpoint", hostname: spec.node, endpoint: name }, value }];
+};
+
+/** A namespaced set gets its namespace's label and profile, so that namespace selectors match it. */
+export const convertNetworkSet: Converter<ResourceOf<NetworkSetSpec>> = ({ metadata, spec }, { namespace, name }) => {
+  const nets = [...new Set(spec?.nets?.map(normalizeCidr))];
+  const labels = metadata.labels ?? {};
+  if (namespace === "") return [{ key: { type: "NetworkSet", name }, value: { nets, labels: sortedMap(labels) } }];
+  const value = {
+    nets,
+    labels: sortedMap(labels, [[NAMESPACE_LABEL, namespace]]),
+    profile_ids: [NAMESPACE_PROFILE_PREFIX + namespace],
+  };
+  return [{ key: { type: "NetworkSet", name: `${namespace}/${name}` }, value }];
+};

@@ -1,0 +1,54 @@
+import {
+  calicoPolicyTypes,
+  type GlobalNetworkPolicySpec,
+  type Policy,
+  type PolicyKind,
+  type ProfileResource,
+  type ResourceOf,
+  type StagedFields,
+  type Tier,
+  type TierSpec,
+} from "@bulrush/model";
+import { type Converter, type KeyValue, passThrough } from "./converter.ts";
+import { convertRules } from "./rule.ts";
+import { appliesToSelector } from "./selector.ts";
+import { sortedMap } from "./sorted-map.ts";
+
+/** Converts a v3 policy of any kind. A staged deletion has no v1 form. */
+export const convertPolicy: Converter = (resource, { kind, namespace, name }) => {
+  const spec = (resource.spec ?? {}) as GlobalNetworkPolicySpec & StagedFields;
+  if (spec.stagedAction === "Delete") return [];
+  const types = calicoPolicyTypes({ ...spec }).types ?? spec.types ?? [];
+  const hints = [...new Set(spec.performanceHints)];
+  const value: Policy = {
+    ...(namespace !== "" && { namespace }),
+    tier: spec.tier || "default",
+    ...(typeof spec.order === "number" && { order: spec.order }),
+    ...convertRules(spec, namespace),
+    selector: appliesToSelector(spec, namespace),
+    types: types.map((type) => type.toLowerCase()),
+    ...(spec.doNotTrack && { untracked: true }),
+    ...(spec.preDNAT && { pre_dnat: true }),
+    ...(spec.applyOnForward && { apply_on_forward: true }),
+    ...(hints.length > 0 && { performance_hints: hints }),
+    ...(spec.stagedAction && { staged_action: spec.stagedAction }),
+  };
+  return [{ key: { type: "Policy", kind: kind as PolicyKind, namespace, name }, value }];
+};
+
+export const convertTier: Converter<ResourceOf<TierSpec>> = ({ spec }, { name }) => {
+  const value: Tier = {
+    ...(typeof spec?.order === "number" && { order: spec.order }),
+    defaultAction: spec?.defaultAction === "Pass" ? "Pass" : "Deny",
+  };
+  return [{ key: { type: "Tier", name }, value }];
+};
+
+/** Converts a profile to its rules, its labels if it has any, and the resource itself. */
+export const convertProfile: Converter<ProfileResource> = (profile, item) => {
+  const { name } = item;
+  const pairs: KeyValue[] = [{ key: { type: "ProfileRules", name }, value: convertRules(profile.spec ?? {}, "") }];
+  const labels = sortedMap(profile.spec?.labelsToApply ?? {});
+  if (labels.size > 0) pairs.push({ key: { type: "ProfileLabels", name }, value: labels });
+  return [...pairs, ...passThrough(profile, item)];
+};

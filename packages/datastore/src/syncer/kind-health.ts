@@ -1,0 +1,56 @@
+import type { Clock } from "@bulrush/base";
+import type { DatastoreKind } from "@bulrush/convert";
+import type { DatastoreErrorCode } from "../api/errors.ts";
+import type { DatastoreLogger } from "../api/logger.ts";
+import { ROUTINE_ERROR_GRACE_MS } from "./timing.ts";
+
+/** Why a kind is not in sync, or is degraded although it is. */
+interface KindFailure {
+  readonly reason: string;
+  /** Absent until the first list has ended. */
+  readonly code?: DatastoreErrorCode;
+  /** When the kind stopped being healthy, in clock milliseconds. The reason may have changed since. */
+  readonly sinceMs: number;
+}
+
+/** Tracks the current failure of one kind, and logs each change once. */
+export class KindHealth {
+  readonly #kind: DatastoreKind;
+  readonly #clock: Clock;
+  readonly #logger: DatastoreLogger | undefined;
+  #failure: KindFailure | undefined;
+  #loggedLevel: "info" | "warn" = "info";
+
+  constructor(kind: DatastoreKind, clock: Clock, logger: DatastoreLogger | undefined) {
+    this.#kind = kind;
+    this.#clock = clock;
+    this.#logger = logger;
+    this.#failure = { reason: "Not listed yet", sinceMs: clock.nowMs() };
+  }
+
+  /** Undefined while the kind is healthy. */
+  get failure(): KindFailure | undefined {
+    return this.#failure;
+  }
+
+  fail(reason: string, code: DatastoreErrorCode): void {
+    const previous = this.#failure;
+    const sinceMs = previous?.sinceMs ?? this.#clock.nowMs();
+    // Compaction expires watches, and the API server returns 429 while it fills the watch cache of a new CRD.
+    const isRoutine = code === "DATASTORE_EXPIRED" || code === "DATASTORE_TOO_MANY_REQUESTS";
+    const level = isRoutine && this.#clock.nowMs() - sinceMs < ROUTINE_ERROR_GRACE_MS ? "info" : "warn";
+    if (previous?.reason === reason && previous.code === code && level === this.#loggedLevel) return;
+    this.#failure = { reason, code, sinceMs };
+    this.#loggedLevel = level;
+    const since = new Date(sinceMs).toISOString();
+    this.#logger?.[level]("Cannot sync resource kind", { kind: this.#kind, reason, code, since });
+  }
+
+  recover(): void {
+    const previous = this.#failure;
+    this.#failure = undefined;
+    if (previous?.code === undefined) return;
+    const since = new Date(previous.sinceMs).toISOString();
+    this.#logger?.info("Resource kind recovered", { kind: this.#kind, reason: previous.reason, since });
+  }
+}
