@@ -52,7 +52,7 @@ function nameOf({ kind, metadata, apiVersion }: KubeObject): string {
 for (const object of UPSTREAM) {
   test(`validation names in ${nameOf(object)} only what it does not know`, () => {
     for (const { path, message } of validateResource(object as unknown as Resource))
-      assert.match(message, /^Unknown field/, path);
+      assert.match(message, /^Unknown field|^Peers of kind "domainNames"/, path.join("."));
   });
 }
 

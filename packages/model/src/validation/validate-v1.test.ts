@@ -100,24 +100,27 @@ describe("validateV1() refuses and names the field", () => {
     [WEP, { ...GOOD_WEP, ipv4_nets: ["10.0.0.1/32", "fd00::1/128"] }, "ipv4_nets[1]"],
     [WEP, { ...GOOD_WEP, ipv6_nets: ["10.0.0.1/32"] }, "ipv6_nets[0]"],
     [WEP, { ...GOOD_WEP, ipv4_nets: "10.0.0.1/32" }, "ipv4_nets"],
-    [WEP, { ...GOOD_WEP, ipv4_nat: [{ int_ip: "10.0.0.1" }] }, "ipv4_nat[0]"],
+    [WEP, { ...GOOD_WEP, ipv4_nat: [{ int_ip: "10.0.0.1" }] }, "ipv4_nat[0].ext_ip"],
     [WEP, { ...GOOD_WEP, labels: { a: 1 } }, "labels.a"],
     [WEP, { ...GOOD_WEP, labels: [] }, "labels"],
     [WEP, { ...GOOD_WEP, profile_ids: [""] }, "profile_ids[0]"],
-    [WEP, { ...GOOD_WEP, ports: [{ name: "http", protocol: 6, port: 80 }] }, "ports[0]"],
-    [WEP, { ...GOOD_WEP, ports: [{ protocol: "tcp", port: 80 }] }, "ports[0]"],
-    [WEP, { ...GOOD_WEP, ports: [{ name: "a b", protocol: "tcp", port: 80 }] }, "ports[0]"],
-    [WEP, { ...GOOD_WEP, ports: [{ name: "http", protocol: "tcp", port: 0 }] }, "ports[0]"],
-    [WEP, { ...GOOD_WEP, ports: [{ name: "http", protocol: "icmp", port: 80 }] }, "ports[0]"],
+    [WEP, { ...GOOD_WEP, ports: [{ name: "http", protocol: 6, port: 80 }] }, "ports[0].protocol"],
+    [WEP, { ...GOOD_WEP, ports: [{ protocol: "tcp", port: 80 }] }, "ports[0].name"],
+    [WEP, { ...GOOD_WEP, ports: [{ name: "a b", protocol: "tcp", port: 80 }] }, "ports[0].name"],
+    [WEP, { ...GOOD_WEP, ports: [{ name: "http", protocol: "tcp", port: 0 }] }, "ports[0].port"],
+    [WEP, { ...GOOD_WEP, ports: [{ name: "http", protocol: "icmp", port: 80 }] }, "ports[0].protocol"],
     [WEP, { ...GOOD_WEP, allow_spoofed_source_ips: ["x"] }, "allow_spoofed_source_ips[0]"],
     [WEP, { ...GOOD_WEP, qosControls: { dscp: "EF" } }, "qosControls.dscp"],
+    [WEP, { ...GOOD_WEP, qosControls: { dscp: 64 } }, "qosControls.dscp"],
+    [WEP, { ...GOOD_WEP, qosControls: { egressPacketRate: 2 ** 32 } }, "qosControls.egressPacketRate"],
+    [{ type: "HostConfig", hostname: "h", name: "VXLANTunnelMACAddr" }, "nope", ""],
     [WEP, "active", ""],
     [HEP, { name: "much-too-long-name" }, "name"],
     [HEP, { name: "eth0", profile_ids: ["a/b"] }, "profile_ids[0]"],
     [HEP, { name: "eth0", profile_ids: ["a".repeat(128), "a".repeat(129)] }, "profile_ids[1]"],
     [HEP, { name: "eth 0" }, "name"],
-    [HEP, { name: "eth0", ports: [{ name: "a", protocol: "tcp", port: 65_536 }] }, "ports[0]"],
-    [HEP, { name: "eth0", ports: [{ name: "a", protocol: 17, port: 1 }] }, "ports[0]"],
+    [HEP, { name: "eth0", ports: [{ name: "a", protocol: "tcp", port: 65_536 }] }, "ports[0].port"],
+    [HEP, { name: "eth0", ports: [{ name: "a", protocol: 17, port: 1 }] }, "ports[0].protocol"],
     [HEP, { name: "eth0", expected_ipv4_addrs: ["1.2.3.4/32"] }, "expected_ipv4_addrs[0]"],
     [POLICY, { ...GOOD_POLICY, selector: "a = b" }, "selector"],
     [POLICY, { ...GOOD_POLICY, inbound_rules: [{}, { src_selector: "(" }] }, "inbound_rules[1].src_selector"],
@@ -125,19 +128,19 @@ describe("validateV1() refuses and names the field", () => {
     [POLICY, { ...GOOD_POLICY, outbound_rules: {} }, "outbound_rules"],
     [POLICY, { ...GOOD_POLICY, order: "10" }, "order"],
     [POLICY, { ...GOOD_POLICY, tier: "a b" }, "tier"],
-    [POLICY, { ...GOOD_POLICY, types: ["both"] }, "types"],
+    [POLICY, { ...GOOD_POLICY, types: ["both"] }, "types[0]"],
     [POLICY, { ...GOOD_POLICY, untracked: "yes" }, "untracked"],
     [POLICY, { ...GOOD_POLICY, untracked: true, pre_dnat: true }, "pre_dnat"],
-    [POLICY, { ...GOOD_POLICY, performance_hints: ["Faster"] }, "performance_hints"],
+    [POLICY, { ...GOOD_POLICY, performance_hints: ["Faster"] }, "performance_hints[0]"],
     [
       POLICY,
       { ...GOOD_POLICY, performance_hints: ["AssumeNeededOnEveryNode", "AssumeNeededOnEveryNode"] },
-      "performance_hints",
+      "performance_hints[1]",
     ],
     [POLICY, [], ""],
     [TIER, { order: "1", defaultAction: "deny" }, "order", "defaultAction"],
     [{ type: "ProfileRules", name: "p" }, { inbound_rules: [{ action: "no" }] }, "inbound_rules[0].action"],
-    [{ type: "ProfileLabels", name: "p" }, { a: 1 }, "[a]"],
+    [{ type: "ProfileLabels", name: "p" }, { a: 1 }, "a"],
     [SET, { nets: ["10.0.0.1/33"] }, "nets[0]"],
     [POOL, { ...GOOD_POOL, cidr: "10.0.0.1/16" }, "cidr"],
     [POOL, { ...GOOD_POOL, cidr: "169.254.5.0/24" }, "cidr"],
@@ -151,7 +154,7 @@ describe("validateV1() refuses and names the field", () => {
     [NODE, { metadata: { name: "h" }, spec: { bgp: {} } }, "spec.bgp"],
     [NODE, { metadata: {} }, "metadata.name"],
     [NODE, { metadata: { name: "h" }, spec: [] }, "spec"],
-    [NODE, { metadata: { name: "h", odd: [{ at: new Date(0) }] } }, "metadata.odd.0.at"],
+    [NODE, { metadata: { name: "h", odd: [{ at: new Date(0) }] } }, "metadata.odd[0].at"],
     [SERVICE, { metadata: { name: "s" }, spec: { ports: 80 } }, "spec.ports"],
     [SERVICE, { metadata: { name: "s" }, spec: { ports: [null] } }, "spec.ports[0]"],
     [SERVICE, { metadata: { name: "s" }, spec: { clusterIP: 1 } }, "spec.clusterIP"],
@@ -180,7 +183,7 @@ describe("validateV1() refuses and names the field", () => {
       { metadata: { name: "default" }, spec: { localWorkloadPeeringIPV6: "10.0.0.1" } },
       "spec.localWorkloadPeeringIPV6",
     ],
-    [PROFILE, { metadata: { name: "p" }, spec: { ingress: [{ action: "allow" }] } }, "spec.ingress[0].action"],
+    [PROFILE, { metadata: { name: "p" }, spec: { ingress: [{ action: "permit" }] } }, "spec.ingress[0].action"],
   ];
   for (const [key, plain, ...paths] of rows) {
     it(`${key.type} ${paths.join(" ")} ${JSON.stringify(plain).slice(0, 60)}`, () =>
@@ -192,14 +195,17 @@ describe("validateV1() refuses and names the field", () => {
 
   it("says what it expected and what it found", () => {
     assert.deepEqual(validateV1(POOL, { ...GOOD_POOL, cidr: "10.0.0.1/16" } as never), [
-      { path: "cidr", message: 'Expected a network without host bits, found "10.0.0.1/16"' },
+      { path: ["cidr"], severity: "error", message: 'Expected a network without host bits, found "10.0.0.1/16"' },
     ]);
     const [issue] = validateV1(POLICY, { ...GOOD_POLICY, selector: "a = b" } as never);
     assert.match(issue?.message ?? "", /^Cannot parse selector at position 2: expected "==", found "="$/);
   });
 
-  it("lists a bounded number of issues", () => {
-    const rules = Array.from({ length: 1000 }, () => ({ action: "no" }));
-    assert.equal(validateV1(POLICY, { ...GOOD_POLICY, inbound_rules: rules } as never).length, 100);
+  it("rejects the whole value when it has too many issues to list", () => {
+    const rules = Array.from({ length: 50_001 }, () => ({ action: "no" }));
+    assert.deepEqual(
+      validateV1(POLICY, { ...GOOD_POLICY, inbound_rules: rules }).map(({ path }) => path),
+      [[]],
+    );
   });
 });
