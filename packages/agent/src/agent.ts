@@ -152,9 +152,8 @@ export class Agent {
   async #restore(): Promise<Held | undefined> {
     const { clock, hasRules, logger, state } = this.#options;
     const collector = new StartCollector();
-    const found = await state?.read((updates) => collector.add(updates));
+    const found = await state?.restore((updates) => collector.add(updates));
     if (found === undefined) return undefined;
-    await state?.resume();
     const updates = [...collector.values()];
     this.#driver.hold(updates);
     const savedAt = new Date(found.atMs);

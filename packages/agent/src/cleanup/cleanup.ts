@@ -8,7 +8,7 @@ import { type FelixConfig, loadFelixConfig } from "@bulrush/config";
 import { lastGoodPaths, type LocalSettings, type ProcessOptions, readLocalSettings } from "../config/local-settings.ts";
 import { removeCniFiles } from "../network/remove-cni-files.ts";
 import { datastoreOf, withDatastoreWriter } from "../source/datastore-writer.ts";
-import { listStateFiles } from "../state/state-store.ts";
+import { listStateFiles } from "../state/state-files.ts";
 import { StatusKeys } from "../status/status-keys.ts";
 import { findRunningAgent } from "./running-agent.ts";
 

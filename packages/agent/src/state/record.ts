@@ -1,5 +1,6 @@
 import { type FileHandle, open } from "node:fs/promises";
 import { crc32 } from "node:zlib";
+import { AgentError } from "../errors.ts";
 
 /**
  * A file of records, each with its length and checksum, so that what a crash left half written is noticed.
@@ -56,4 +57,18 @@ async function readSome(file: FileHandle, bytes: number): Promise<Buffer> {
   const buffer = Buffer.allocUnsafe(bytes);
   const { bytesRead } = await file.read(buffer, 0, bytes, null);
   return buffer.subarray(0, bytesRead);
+}
+
+/** Writes at the file's position and continues after short writes. On failure, a prefix may have been written. */
+export async function writeRecords(file: FileHandle, records: readonly Buffer[]): Promise<void> {
+  const bytes = Buffer.concat(records);
+  for (let at = 0; at < bytes.length; ) {
+    const { bytesWritten } = await file.write(bytes, at, bytes.length - at);
+    if (bytesWritten <= 0) throw new AgentError("AGENT_STATE_WRITE", `Wrote only ${at} of ${bytes.length} bytes`);
+    at += bytesWritten;
+  }
+}
+
+export function bytesOf(records: readonly Buffer[]): number {
+  return records.reduce((sum, { length }) => sum + length, 0);
 }

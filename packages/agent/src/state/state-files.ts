@@ -1,7 +1,9 @@
-import { readdir } from "node:fs/promises";
+import { readdir, stat } from "node:fs/promises";
 import { join } from "node:path";
+import { hasCode } from "@bulrush/base";
 import { decodeServerMessage, encodeMessage, type KV } from "@bulrush/proto";
 import { readKV, type Update, type Value } from "@bulrush/model";
+import { AgentError } from "../errors.ts";
 import { encodeRecord, readRecords } from "./record.ts";
 
 /**
@@ -20,9 +22,27 @@ import { encodeRecord, readRecords } from "./record.ts";
 const STATE_VERSION = 1;
 const MAGIC = "bulrush agent state";
 export const BASE_FILE = "base";
+export const TEMPORARY_FILE = "base.tmp";
+const MAX_RECORD_UPDATES = 500;
 const COMPRESS_FROM_BYTES = 512;
 
-export interface StateHeader {
+export type TakeUpdates = (updates: readonly Update[]) => void | Promise<void>;
+
+/** The end of a saved state. */
+export interface StatePosition {
+  /** The highest generation in use. */
+  readonly generation: number;
+  /** The number of the last delta. */
+  readonly sequence: number;
+  readonly baseBytes: number;
+}
+
+interface JournalsEnd extends StateHeader {
+  /** Names of the journals that do not continue the sequence. */
+  readonly gaps: readonly string[];
+}
+
+interface StateHeader {
   readonly hostname: string;
   /** Of the base; of a journal its own. */
   readonly generation: number;
@@ -65,98 +85,98 @@ export async function journalsIn(directory: string): Promise<readonly number[]> 
     .sort((a, b) => a - b);
 }
 
-export interface BaseReader {
-  readonly header: StateHeader;
-  /** Slices of what it holds. Returns false where it ends before its end. */
-  readonly slices: AsyncGenerator<readonly Update[], boolean>;
-  /** Call it when the slices were not read to their end. */
-  close(): Promise<unknown>;
+/** Returns the paths that a store may have written; some may not exist. Throws if `directory` cannot be listed. */
+export async function listStateFiles(directory: string): Promise<string[]> {
+  const journals = (await journalsIn(directory)).map(journalName);
+  return [BASE_FILE, TEMPORARY_FILE, ...journals].map((name) => join(directory, name));
 }
 
-/** Undefined: the file is no base of this version. Throws what the file system throws (ENOENT). */
-export async function readBase(directory: string): Promise<BaseReader | undefined> {
-  const records = readRecords(join(directory, BASE_FILE));
-  const first = await records.next();
-  const header = first.done === true ? undefined : parseHeader(first.value);
-  if (header === undefined) {
-    await records.return();
-    return undefined;
+/** Encodes updates in order, halving them until each part fits in a frame. Throws if a single update does not. */
+export function recordsOf(updates: readonly Update[], encode: (part: readonly Update[]) => Buffer): Buffer[] {
+  try {
+    if (updates.length <= MAX_RECORD_UPDATES) return updates.length === 0 ? [] : [encode(updates)];
+  } catch (error) {
+    if (updates.length < 2 || !hasCode(error, "PROTO_TOO_BIG")) throw error;
   }
-  return { header, slices: readSnapshot(records), close: () => records.return() };
-}
-
-async function* readSnapshot(records: AsyncGenerator<Buffer, void>): AsyncGenerator<readonly Update[], boolean> {
-  let count = 0;
-  for await (const body of records) {
-    const message = tryDecode(body);
-    if (message?.type === "snapshot-end") return message.count === count;
-    if (message?.type !== "snapshot") return false;
-    count += message.kvs.length;
-    yield message.kvs.flatMap(toUpdate);
-  }
-  return false;
-}
-
-export interface JournalSlice {
-  readonly sequence: number;
-  readonly updates: readonly Update[];
-  /** Unix ms. */
-  readonly atMs: number;
-}
-
-/** How far the journals go. */
-export interface JournalsEnd {
-  /** The highest that is there; the base's where there is none. */
-  readonly generation: number;
-  /** Those that hold something that does not join on to what was read before it. */
-  readonly outOfOrder: readonly number[];
+  const half = updates.length >> 1;
+  return [...recordsOf(updates.slice(0, half), encode), ...recordsOf(updates.slice(half), encode)];
 }
 
 /**
- * What came after the base, in order. A generation may be missing: a crash may come between a new base and its journal.
- * What counts is that the numbers of the deltas join on.
+ * Passes the base and then the journals to `take`.
+ *
+ * @throws AgentError AGENT_STATE_INCOMPATIBLE or AGENT_STATE_CORRUPT; ENOENT if there is no base.
  */
-export async function* readJournals(directory: string, base: StateHeader): AsyncGenerator<JournalSlice, JournalsEnd> {
-  let { generation, sequence } = base;
-  const outOfOrder: number[] = [];
-  for (const one of await journalsIn(directory)) {
-    if (one < base.generation) continue;
-    generation = one;
-    const slices = readJournal(directory, one, sequence);
-    let step = await slices.next();
-    for (; step.done !== true; step = await slices.next()) {
-      ({ sequence } = step.value);
-      yield step.value;
-    }
-    if (step.value === "out of order") outOfOrder.push(one);
-  }
-  return { generation, outOfOrder };
-}
-
-/**
- * What a journal holds after the delta `sequence`, up to its first record that is not whole or out of order. A record
- * that is not whole is where a crash ended the file.
- */
-async function* readJournal(
+export async function readState(
   directory: string,
-  generation: number,
-  sequence: number,
-): AsyncGenerator<JournalSlice, "end of file" | "out of order"> {
-  let at = sequence;
-  let isFirst = true;
-  for await (const body of readRecords(join(directory, journalName(generation)))) {
-    if (isFirst) {
-      const header = parseHeader(body);
-      if (header?.generation !== generation || header.sequence !== at) return "out of order";
-      isFirst = false;
+  hostname: string,
+  take: TakeUpdates,
+): Promise<StatePosition & JournalsEnd> {
+  const end = await readJournals(directory, await readBase(directory, hostname, take), take);
+  return { ...end, baseBytes: (await stat(join(directory, BASE_FILE))).size };
+}
+
+/** Returns the header of the base. Throws like {@link readState}. */
+export async function readHeader(directory: string, hostname: string): Promise<StateHeader> {
+  for await (const body of readRecords(join(directory, BASE_FILE))) return baseHeader(body, hostname);
+  throw damagedBase();
+}
+
+/** Passes the contents of the base to `take` and returns its header. Throws like {@link readState}. */
+export async function readBase(directory: string, hostname: string, take: TakeUpdates): Promise<StateHeader> {
+  let header: StateHeader | undefined;
+  let count = 0;
+  for await (const body of readRecords(join(directory, BASE_FILE))) {
+    if (header === undefined) {
+      header = baseHeader(body, hostname);
       continue;
     }
     const message = tryDecode(body);
-    if (message?.type !== "delta" || message.fromSequence !== at) return "out of order";
-    at = message.sequence;
-    yield { sequence: at, updates: message.kvs.flatMap(toUpdate), atMs: message.seenAtMs };
+    if (message?.type === "snapshot-end" && message.count === count) return header;
+    if (message?.type !== "snapshot") break;
+    count += message.kvs.length;
+    await take(message.kvs.flatMap(toUpdate));
   }
-  return "end of file";
+  throw damagedBase();
+}
+
+/**
+ * Passes the deltas after `base` to `take`. A crash can truncate a journal or skip a generation; neither is a gap as long
+ * as the delta numbers are consecutive.
+ */
+export async function readJournals(directory: string, base: StateHeader, take: TakeUpdates): Promise<JournalsEnd> {
+  const end = { ...base, gaps: [] as string[] };
+  for (const generation of await journalsIn(directory)) {
+    if (generation < base.generation) continue;
+    end.generation = generation;
+    let header: StateHeader | undefined;
+    for await (const body of readRecords(join(directory, journalName(generation)))) {
+      if (header === undefined) {
+        header = parseHeader(body);
+        if (header?.generation === generation && header.sequence === end.sequence) continue;
+      }
+      const message = header && tryDecode(body);
+      if (message?.type !== "delta" || message.fromSequence !== end.sequence) {
+        end.gaps.push(journalName(generation));
+        break;
+      }
+      end.sequence = message.sequence;
+      end.atMs = message.seenAtMs;
+      await take(message.kvs.flatMap(toUpdate));
+    }
+  }
+  return end;
+}
+
+function baseHeader(body: Buffer, hostname: string): StateHeader {
+  const header = parseHeader(body);
+  if (header?.hostname === hostname) return header;
+  const origin = header === undefined ? "another version" : `host ${header.hostname}`;
+  throw new AgentError("AGENT_STATE_INCOMPATIBLE", `The state was saved by ${origin}`);
+}
+
+function damagedBase(): AgentError {
+  return new AgentError("AGENT_STATE_CORRUPT", "The base file is damaged");
 }
 
 function parseHeader(body: Buffer): StateHeader | undefined {

@@ -8,7 +8,7 @@ import type { Update } from "@bulrush/model";
 import { ManualClock, recordingLogger, type RecordingLogger, tempDirectory } from "@bulrush/testkit";
 import { StartCollector } from "../pipeline/start-collector.ts";
 import { setting } from "../testing/agent-rig.ts";
-import { deltaRecord } from "./state-files.ts";
+import { deltaRecord, readState } from "./state-files.ts";
 import { StateStore } from "./state-store.ts";
 
 /** Disks, crashes and frames that do not do what is asked of them. */
@@ -35,8 +35,7 @@ async function saved(directory: string, updates: readonly Update[], minJournalBy
 
 async function resumed(directory: string, minJournalBytes?: number): Promise<StateStore> {
   const { store } = rig(directory, minJournalBytes);
-  assert.notEqual(await store.read(() => {}), undefined);
-  await store.resume();
+  assert.notEqual(await store.restore(() => {}), undefined);
   return store;
 }
 
@@ -46,9 +45,10 @@ function contentsOf(collector: StartCollector): Record<string, unknown> {
 
 async function found(directory: string): Promise<Record<string, unknown> | undefined> {
   const collector = new StartCollector();
-  const { store } = rig(directory);
-  if ((await store.read((updates) => collector.add(updates))) === undefined) return undefined;
-  return contentsOf(collector);
+  return readState(directory, "h", (updates) => collector.add(updates)).then(
+    () => contentsOf(collector),
+    () => undefined,
+  );
 }
 
 function journals(directory: string): readonly string[] {
@@ -91,7 +91,7 @@ test("a live reading that does not reach the last change fails, and takes the st
   for (const journal of journals(directory)) truncateSync(journal, 20);
   assert.equal(await store.readAgain(() => {}), false);
   assert.equal(store.report().saving, false);
-  assert.match(store.report().detail, /of 1 changes 0 can be read/);
+  assert.match(store.report().detail, /Only 0 of 1 changes can be read/);
   assert.equal(await found(directory), undefined);
   await store.close();
 });
@@ -128,7 +128,8 @@ test("a journal with a gap counts up to it, and the log says so; one that a cras
   const [journal = ""] = journals(directory);
   appendFileSync(journal, deltaRecord(2, [setting("A", "2")], 1000).subarray(0, 20));
   const cutOff = rig(directory);
-  assert.notEqual(await cutOff.store.read(() => {}), undefined);
+  assert.notEqual(await cutOff.store.restore(() => {}), undefined);
+  await cutOff.store.close();
   assert.deepEqual(cutOff.logger.records, []);
 
   const other = fresh();
@@ -136,7 +137,8 @@ test("a journal with a gap counts up to it, and the log says so; one that a cras
   const [name = ""] = journals(other);
   appendFileSync(name, deltaRecord(2, [setting("A", "3")], 1000));
   const gap = rig(other);
-  assert.notEqual(await gap.store.read(() => {}), undefined);
+  assert.notEqual(await gap.store.restore(() => {}), undefined);
+  await gap.store.close();
   assert.deepEqual(
     gap.logger.records.map(({ level, fields }) => [level, fields["journals"]]),
     [["warn", ["journal.1"]]],
@@ -196,8 +198,9 @@ for (const minJournalBytes of [undefined, 1]) {
     for (const journal of journals(directory)) unlinkSync(journal);
     const second = await resumed(directory, minJournalBytes);
     second.append([setting("A", "new")]);
-    await second.close();
+    await second.flush();
     assert.equal(second.report().saving, true);
+    await second.close();
     assert.deepEqual(await found(directory), { A: "new", B: "1" });
     const third = await resumed(directory);
     third.append([setting("C", "1")]);
@@ -230,7 +233,7 @@ test("a disk that hangs: the report says so when 64 MiB wait, nothing more is ke
   // Compressed to half at best, so 3 MB to 6 MB each.
   assert.ok(until >= 9 && until <= 22, `${until} of them were kept`);
   assert.ok(!isSaving.slice(until).includes(true));
-  assert.match(store.report().detail, /bytes wait for the disk/);
+  assert.match(store.report().detail, /bytes are waiting for the disk/);
   assert.equal(store.report().bytes, 0);
 
   hangs.resolve();
@@ -269,7 +272,8 @@ test("what was queued before a disk hung does not end up in what is begun after 
   store.append([setting("B", "1")]);
   hangs.resolve();
   await done;
-  await store.close();
+  await store.flush();
   assert.equal(store.report().saving, true);
+  await store.close();
   assert.deepEqual(await found(directory), { A: "3", B: "1" });
 });

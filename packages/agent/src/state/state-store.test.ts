@@ -2,11 +2,13 @@ import assert from "node:assert/strict";
 import { appendFileSync, mkdtempSync, readdirSync, readFileSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { inspect } from "node:util";
 import type { Update } from "@bulrush/model";
 import { ManualClock, recordingLogger, type RecordingLogger, tempDirectory } from "@bulrush/testkit";
 import fc from "fast-check";
 import { StartCollector } from "../pipeline/start-collector.ts";
 import { setting } from "../testing/agent-rig.ts";
+import { readState } from "./state-files.ts";
 import { StateStore } from "./state-store.ts";
 
 const root = tempDirectory();
@@ -34,9 +36,10 @@ async function save(store: StateStore, updates: readonly Update[]): Promise<void
 /** What another process finds: settings by name; undefined where nothing is of use. */
 async function found(directory: string, hostname = "h"): Promise<Record<string, unknown> | undefined> {
   const collector = new StartCollector();
-  const { store } = rig(directory, { hostname });
-  if ((await store.read((updates) => collector.add(updates))) === undefined) return undefined;
-  return contentsOf(collector);
+  return readState(directory, hostname, (updates) => collector.add(updates)).then(
+    () => contentsOf(collector),
+    () => undefined,
+  );
 }
 
 function contentsOf(collector: StartCollector): Record<string, unknown> {
@@ -51,7 +54,7 @@ test("what was saved and appended is found, with the time of the newest", async 
   store.append([setting("A", "2"), setting("B", undefined), setting("C", "1")]);
   await store.close();
   assert.deepEqual(await found(directory), { A: "2", C: "1" });
-  assert.deepEqual(await rig(directory).store.read(() => {}), { atMs: 1500 });
+  assert.equal((await readState(directory, "h", () => {})).atMs, 1500);
   assert.equal(statSync(directory).mode & 0o777, 0o700);
   for (const name of readdirSync(directory)) assert.equal(statSync(join(directory, name)).mode & 0o777, 0o600);
 });
@@ -63,8 +66,7 @@ test("an agent that goes on after what it found keeps what was there", async () 
   first.append([setting("B", "1")]);
   await first.close();
   const second = rig(directory).store;
-  await second.read(() => {});
-  await second.resume();
+  await second.restore(() => {});
   second.append([setting("A", undefined), setting("C", "1")]);
   await second.close();
   assert.deepEqual(await found(directory), { B: "1", C: "1" });
@@ -76,9 +78,9 @@ test("what is appended while everything is saved anew comes after it", async () 
   await save(store, [setting("A", "old")]);
   store.append([setting("gone", "1")]);
   const base = store.begin();
-  store.append([setting("A", "newest")]);
   await base.write([setting("A", "new"), setting("B", "1")]);
-  await base.done();
+  void base.done();
+  store.append([setting("A", "newest")]);
   await store.close();
   assert.deepEqual(await found(directory), { A: "newest", B: "1" });
 });
@@ -113,8 +115,7 @@ test("a journal cut off anywhere gives a prefix of what was appended, and the ne
   }
   assert.equal(newest, 0);
   const next = rig(directory).store;
-  await next.read(() => {});
-  await next.resume();
+  await next.restore(() => {});
   next.append([setting("m", "1")]);
   await next.close();
   assert.deepEqual(await found(directory), { n: "0", m: "1" });
@@ -136,12 +137,8 @@ test("a journal with a wrong byte counts up to it", async () => {
 const UNUSABLE: readonly (readonly [title: string, spoil: (directory: string) => void, reason: RegExp])[] = [
   ["a base that is cut off", (d) => truncateSync(join(d, "base"), statSync(join(d, "base")).size - 1), /damaged/],
   ["a base without its end", (d) => truncateSync(join(d, "base"), 150), /damaged/],
-  ["an empty base", (d) => truncateSync(join(d, "base"), 0), /not of this version/],
-  [
-    "something else",
-    (d) => writeFileSync(join(d, "base"), "hello, this is no state of anybody"),
-    /not of this version/,
-  ],
+  ["an empty base", (d) => truncateSync(join(d, "base"), 0), /damaged/],
+  ["something else", (d) => writeFileSync(join(d, "base"), "hello, this is no state of anybody"), /damaged/],
 ];
 for (const [title, spoil, reason] of UNUSABLE) {
   test(`${title} is of no use, and the log says so`, async () => {
@@ -151,15 +148,15 @@ for (const [title, spoil, reason] of UNUSABLE) {
     await store.close();
     spoil(directory);
     const next = rig(directory);
-    assert.equal(await next.store.read(() => {}), undefined);
-    assert.match(String(next.logger.records[0]?.fields["reason"]), reason);
+    assert.equal(await next.store.restore(() => {}), undefined);
+    assert.match(inspect(next.logger.records[0]?.fields["error"]), reason);
   });
 }
 
 test("the state of another host is of no use, and nothing at all is no problem", async () => {
   const directory = fresh();
   const { store, logger } = rig(directory);
-  assert.equal(await store.read(() => {}), undefined);
+  assert.equal(await store.restore(() => {}), undefined);
   assert.deepEqual(logger.records, []);
   await save(store, [setting("A", "1")]);
   await store.close();
@@ -191,7 +188,7 @@ test("what cannot be written ends the keeping, takes the old state away, and say
   store.append([{ ...setting("A", "2"), path: `/${"x".repeat(3000)}` }]);
   await store.flush();
   assert.deepEqual([store.report().saving, store.report().bytes], [false, 0]);
-  assert.match(store.report().detail, /cannot be saved: .*path/);
+  assert.match(store.report().detail, /path/);
   assert.equal(logger.records.at(-1)?.level, "error");
   assert.equal(await found(directory), undefined);
   store.append([setting("A", "3")]);
@@ -229,8 +226,7 @@ test("whatever is appended and whenever agents end, the newest of each key is fo
         else {
           await store.close();
           ({ store } = rig(directory, { minJournalBytes: 300 }));
-          await store.read(() => {});
-          await store.resume();
+          await store.restore(() => {});
         }
       }
       await store.close();

@@ -1,0 +1,161 @@
+import assert from "node:assert/strict";
+import { type FileHandle, mkdir, open, rename, unlink } from "node:fs/promises";
+import { join } from "node:path";
+import type { Clock } from "@bulrush/base";
+import type { Update } from "@bulrush/model";
+import { AgentError } from "../errors.ts";
+import { bytesOf, writeRecords } from "./record.ts";
+import {
+  BASE_FILE,
+  endRecord,
+  headerRecord,
+  journalName,
+  journalsIn,
+  readBase,
+  readHeader,
+  readJournals,
+  recordsOf,
+  snapshotRecord,
+  type StatePosition,
+  TEMPORARY_FILE,
+} from "./state-files.ts";
+
+const MAX_BASE_BYTES = 2 * 1024 * 1024 * 1024;
+const DEFAULT_MIN_JOURNAL_BYTES = 4 * 1024 * 1024;
+
+export interface StateWriterOptions {
+  /** Created if missing, accessible only to this user. */
+  readonly directory: string;
+  readonly hostname: string;
+  readonly clock: Clock;
+  /** A journal larger than this and than half of the base is compacted. Defaults to 4 MiB. */
+  readonly minJournalBytes?: number;
+}
+
+type OpenFile =
+  | { readonly kind: "base"; readonly handle: FileHandle; keys: number }
+  | { readonly kind: "journal"; readonly handle: FileHandle; bytes: number };
+
+/**
+ * Writes the state files, with at most one open at a time. Calls must not overlap; after a failure, call `discard`.
+ *
+ * ```
+ *  (closed) ── startBase ──> base ── commitBase ──> journal <── startJournal ── (closed)
+ *                             ^──── startBase, compaction ──┘
+ * ```
+ */
+export class StateWriter {
+  readonly #options: StateWriterOptions;
+  #position: StatePosition;
+  #file: OpenFile | undefined;
+
+  constructor(options: StateWriterOptions, position: StatePosition) {
+    this.#options = options;
+    this.#position = position;
+  }
+
+  /** The size of the base and the current journal. */
+  get bytes(): number {
+    return this.#position.baseBytes + (this.#file?.kind === "journal" ? this.#file.bytes : 0);
+  }
+
+  /** Starts a base in a temporary file. The previous state stays valid until {@link commitBase}. */
+  async startBase(): Promise<void> {
+    const { directory } = this.#options;
+    await this.close();
+    await mkdir(directory, { recursive: true, mode: 0o700 });
+    const generation = Math.max(this.#position.generation, ...(await journalsIn(directory))) + 1;
+    this.#position = { ...this.#position, generation };
+    this.#file = { kind: "base", handle: await open(join(directory, TEMPORARY_FILE), "w", 0o600), keys: 0 };
+    await writeRecords(this.#file.handle, [this.#header()]);
+  }
+
+  /** Adds to the base, skipping deletions. */
+  async writeBase(updates: readonly Update[]): Promise<void> {
+    const file = this.#file;
+    assert(file?.kind === "base", "no base is being written");
+    const present = updates.filter(({ value }) => value !== undefined);
+    await writeRecords(file.handle, recordsOf(present, snapshotRecord));
+    file.keys += present.length;
+  }
+
+  /** Atomically replaces the previous state and starts a journal. Returns the number of keys in the base. */
+  async commitBase(): Promise<number> {
+    const { directory } = this.#options;
+    const file = this.#file;
+    assert(file?.kind === "base", "no base is being written");
+    await writeRecords(file.handle, [endRecord(file.keys)]);
+    const { size } = await file.handle.stat();
+    if (size > MAX_BASE_BYTES) throw new AgentError("AGENT_STATE_WRITE", `The state is too large: ${size} bytes`);
+    await this.close();
+    await rename(join(directory, TEMPORARY_FILE), join(directory, BASE_FILE));
+    this.#position = { ...this.#position, baseBytes: size };
+    for (const generation of await journalsIn(directory))
+      if (generation < this.#position.generation) await unlink(join(directory, journalName(generation)));
+    await this.startJournal();
+    return file.keys;
+  }
+
+  async startJournal(): Promise<void> {
+    const path = join(this.#options.directory, journalName(this.#position.generation));
+    // Another agent that still has this journal open continues in an unlinked file.
+    await unlink(path).catch(() => {});
+    const header = this.#header();
+    this.#file = { kind: "journal", handle: await open(path, "wx", 0o600), bytes: header.length };
+    await writeRecords(this.#file.handle, [header]);
+  }
+
+  /** Appends the next delta records, and compacts the journal if it has grown too large. */
+  async append(records: readonly Buffer[]): Promise<void> {
+    const file = this.#file;
+    assert(file?.kind === "journal", "no journal is open");
+    await writeRecords(file.handle, records);
+    file.bytes += bytesOf(records);
+    this.#position = { ...this.#position, sequence: this.#position.sequence + records.length };
+    const { minJournalBytes = DEFAULT_MIN_JOURNAL_BYTES } = this.#options;
+    if (file.bytes > Math.max(minJournalBytes, this.#position.baseBytes / 2)) await this.#compact();
+  }
+
+  /** @throws AgentError AGENT_STATE_CORRUPT unless a reader that ended at `sequence` saw every delta. */
+  verifyReadUpTo(sequence: number): void {
+    const written = this.#position.sequence;
+    if (sequence !== written)
+      throw new AgentError("AGENT_STATE_CORRUPT", `Only ${sequence} of ${written} changes can be read`);
+  }
+
+  async sync(): Promise<void> {
+    await this.#file?.handle.datasync();
+  }
+
+  async close(): Promise<void> {
+    await this.sync();
+    await this.#file?.handle.close();
+    this.#file = undefined;
+  }
+
+  /** Removes the base, so that the next run cannot mistake a stale state for a current one. Never throws. */
+  async discard(): Promise<void> {
+    await this.#file?.handle.close().catch(() => {});
+    this.#file = undefined;
+    for (const name of [BASE_FILE, TEMPORARY_FILE]) await unlink(join(this.#options.directory, name)).catch(() => {});
+  }
+
+  /** Streams the old base into a new one; only the journals' keys are held in memory. */
+  async #compact(): Promise<void> {
+    const { directory, hostname } = this.#options;
+    const newest = new Map<string, Update>();
+    const { sequence } = await readJournals(directory, await readHeader(directory, hostname), (updates) => {
+      for (const update of updates) newest.set(update.path, update);
+    });
+    this.verifyReadUpTo(sequence);
+    await this.startBase();
+    await readBase(directory, hostname, (updates) => this.writeBase(updates.filter(({ path }) => !newest.has(path))));
+    await this.writeBase([...newest.values()]);
+    await this.commitBase();
+  }
+
+  #header(): Buffer {
+    const { generation, sequence } = this.#position;
+    return headerRecord({ hostname: this.#options.hostname, generation, sequence, atMs: this.#options.clock.nowMs() });
+  }
+}
