@@ -6,7 +6,6 @@ import {
   readWireguardDevices,
   startDataplaneWorker,
 } from "@bulrush/dataplane";
-import { openStatusStore } from "@bulrush/datastore";
 import { openNftConnection } from "@bulrush/nftables";
 import {
   createLogger,
@@ -22,22 +21,19 @@ import {
   switchableLogger,
   waitForSlowAddresses,
 } from "@bulrush/service";
-import { type FelixConfig } from "@bulrush/config";
+import type { FelixConfig } from "@bulrush/config";
 import { serveAdminSocket } from "./admin/admin-socket.ts";
 import { FlowRing } from "./admin/flow-ring.ts";
 import { Agent, type AgentListener } from "./agent.ts";
 import { markAgentRunning } from "./cleanup/running-agent.ts";
 import { EffectiveSettings } from "./config/effective-settings.ts";
 import { type ProcessOptions, readLocalSettings } from "./config/local-settings.ts";
+import { createControllers } from "./controllers.ts";
 import { collectAfterStart } from "./heap/collect-after-start.ts";
-import { CniController } from "./network/cni-controller.ts";
 import { registerRuleMetrics } from "./report/rule-metrics.ts";
 import { chooseSource } from "./source/choose-source.ts";
-import { datastoreOf } from "./source/datastore-writer.ts";
 import { StateStore } from "./state/state-store.ts";
-import { StatusReporter } from "./status/status-reporter.ts";
 import { registerWireguardMetrics } from "./report/wireguard-metrics.ts";
-import { machineArrivals, tunnelAddresses, wireguardKeys } from "./tunnel/start-tunnel-addresses.ts";
 
 const PROGRAM = "bulrush-agent";
 const STOP_TIMEOUT_MS = 10_000;
@@ -46,39 +42,44 @@ const STOP_TIMEOUT_MS = 10_000;
 const HEAP_GROWTH_PERCENT = 40;
 
 /**
- * The life of the agent's process; resolves with its exit code: 0 after a signal, 129 for "start me again", 1 when the
- * dataplane ended. Bad settings never end it: it says what is wrong (in the log and in its readiness) and reads them
- * again every second.
+ * Runs the agent's process and resolves with its exit code. This is the composition root.
  *
- * Order: log, health, settings, metrics, source, graph, dataplane; and back. Health comes first, so that a probe gets
- * words instead of a closed port.
+ * ```
+ *  environment, file, last good values ─> EffectiveSettings ─┐         ┌─> dataplane worker ─> kernel
+ *                     Typha or datastore ─> Source ──────────┼─> Agent ┼─> controllers ─> datastore, CNI files
+ *                               StateDir <─> StateStore <────┘    ^    └─> log, health and metrics servers
+ *                                     bulrushctl ─> admin socket ─┘
+ * ```
+ *
+ * The health server starts first, so that probes can report invalid settings. These are reread every second until they
+ * are corrected. Components stop in reverse order.
  */
 export async function runDaemon(options: ProcessOptions): Promise<number> {
   growHeapBy(HEAP_GROWTH_PERCENT);
   waitForSlowAddresses();
   const clock = systemClock({ keepAlive: true });
-  const early = switchableLogger(createLogger({ program: PROGRAM, outputs: [{ to: "stdout", level: "info" }] }));
+  const logger = switchableLogger(createLogger({ program: PROGRAM, outputs: [{ to: "stdout", level: "info" }] }));
   // Left alone, the runtime would open its debugger's port, to every process of the host.
-  process.on("SIGUSR1", () => early.warn("SIGUSR1: there is no heap profile to write"));
-  markAgentRunning(early);
-  const shutdown = createShutdown({ logger: early, clock, timeoutMs: STOP_TIMEOUT_MS });
+  process.on("SIGUSR1", () => logger.warn("SIGUSR1: there is no heap profile to write"));
+  markAgentRunning(logger);
+  const shutdown = createShutdown({ logger, clock, timeoutMs: STOP_TIMEOUT_MS });
   const health = new HealthAggregator(clock);
   const startup = health.register("FelixStartup");
   startup.report({ live: true, ready: false, detail: "reading the settings" });
 
   const healthServer = liveServer<HealthSettings>(({ HealthEnabled, HealthHost: host, HealthPort: port }) =>
-    HealthEnabled ? serveHealth({ health, host, port, clock, logger: early }) : undefined,
+    HealthEnabled ? serveHealth({ health, host, port, clock, logger }) : undefined,
   );
   shutdown.onStop("health server", () => healthServer.close());
   const settled = await settle({
     clock,
-    logger: early,
+    logger,
     signal: shutdown.signal,
     read: () => readLocalSettings(options),
     // The log last: nothing closes it when something after it fails.
     make: ({ loaded }) => ({
-      source: chooseSource({ config: loaded.values, env: options.env, clock, random: Math.random, logger: early }),
-      logger: openLog(PROGRAM, loaded, early),
+      source: chooseSource({ config: loaded.values, env: options.env, clock, random: Math.random, logger }),
+      logger: openLog(PROGRAM, loaded, logger),
     }),
     onTry({ loaded }, problems) {
       // What the datastore says of it is not known yet: one that is switched off here may come later.
@@ -90,9 +91,8 @@ export async function runDaemon(options: ProcessOptions): Promise<number> {
 
   const { loaded } = settled.settings;
   const { source } = settled.made;
-  const logger = early;
   const config = loaded.values;
-  const log = liveLog(PROGRAM, early, { log: settled.made.logger, loaded });
+  const log = liveLog(PROGRAM, logger, { log: settled.made.logger, loaded });
   // Also where the process ends in another way than it should.
   process.once("exit", () => log.flush());
   const settings = new EffectiveSettings(settled.settings, logger);
@@ -111,92 +111,46 @@ export async function runDaemon(options: ProcessOptions): Promise<number> {
     settings: () => settings.current.values,
     readDevices: readWireguardDevices,
   });
-  const state =
-    config.StateDir === ""
-      ? undefined
-      : new StateStore({ directory: config.StateDir, hostname: config.FelixHostname, clock, logger });
-  const flows = new FlowRing();
-  let dataplane: InspectableDataplane | undefined;
-  const running: { agent?: Agent } = {};
-  if (config.AdminSocketPath !== "")
-    shutdown.onStop(
-      "admin socket",
-      serveAdminSocket({
-        path: config.AdminSocketPath,
-        clock,
-        logger,
-        inspect: () => dataplane?.inspect(),
-        report: () => running.agent?.dataplane?.report(),
-        explain: (flow) => running.agent?.explain(flow),
-        staged: () => running.agent?.dataplane?.staged(readTrackedFlows()),
-        flows: () => (settings.current.values.FlowLogsLocalReporter === "Enabled" ? flows : undefined),
-      }),
-    );
-  const reporter = new StatusReporter({
-    hostname: config.FelixHostname,
-    clock,
-    random: Math.random,
-    logger,
-    settings: config,
-    open: async () => openStatusStore(datastoreOf(config, options.env), { clock, logger }),
-  });
-  shutdown.onStop("status reports", () => reporter.stop());
-  const listeners: AgentListener[] = [
-    {
-      onSettings(values) {
-        log.update(settings.current);
-        started.update(values);
-        healthServer.update(healthSettings(values));
-      },
+
+  const context = { clock, random: Math.random, logger, health, metrics, hasRules: () => kernelHasRules(logger) };
+  const controllers = createControllers({ ...context, config, env: options.env });
+  for (const [name, controller] of Object.entries(controllers)) shutdown.onStop(name, () => controller.stop());
+  const servers: AgentListener = {
+    onSettings(values) {
+      log.update(settings.current);
+      started.update(values);
+      healthServer.update(healthSettings(values));
     },
-    { onSettings: (now) => reporter.update(now), onDataplane: (message) => reporter.onDataplane(message) },
-    collectAfterStart(clock, collectGarbage),
-  ];
-  const keys = wireguardKeys({ config, env: options.env, clock, logger });
-  shutdown.onStop("WireGuard keys", () => keys.stop());
-  listeners.push({ onDataplane: (message) => keys.onDataplane(message) });
-  const arrivals = machineArrivals({ config, env: options.env, clock, logger });
-  shutdown.onStop("machine arrivals", () => arrivals.stop());
-  listeners.push({ onDataplane: (message) => arrivals.onDataplane(message) });
-  if (config.TunnelAddresses === "Enabled") {
-    const addresses = tunnelAddresses({ config, env: options.env, clock, logger, metrics: started.metrics });
-    shutdown.onStop("tunnel addresses", () => addresses.stop());
-    listeners.push(addresses);
-  }
-  if (config.CNIConfDir !== "") {
-    const cni = new CniController({
-      config,
-      env: options.env,
-      clock,
-      logger,
-      health,
-      hadRules: kernelHasRules(logger),
-    });
-    shutdown.onStop("CNI controller", () => cni.stop());
-    listeners.push(cni);
-  }
+  };
+
+  const { AdminSocketPath, FelixHostname: hostname, StateDir: directory } = config;
+  const flows = new FlowRing();
+  let worker: InspectableDataplane | undefined;
   const agent = new Agent({
+    ...context,
     settings,
     source,
-    async startDataplane(dataplaneConfig, events) {
-      dataplane = await startDataplaneWorker(
-        { config: dataplaneConfig },
-        { ...events, onFlows: (batch) => flows.add(batch) },
-      );
-      return dataplane;
-    },
-    clock,
-    random: Math.random,
-    logger,
     log,
-    health,
-    metrics: started.metrics,
     shutdown,
-    state,
-    listeners,
-    hasRules: () => kernelHasRules(logger),
+    state: directory === "" ? undefined : new StateStore({ directory, hostname, clock, logger }),
+    listeners: [servers, collectAfterStart(clock, collectGarbage), ...Object.values(controllers)],
+    async startDataplane(values, events) {
+      worker = await startDataplaneWorker({ config: values }, { ...events, onFlows: (batch) => flows.add(batch) });
+      return worker;
+    },
   });
-  running.agent = agent;
+  if (AdminSocketPath !== "") {
+    const closeSocket = serveAdminSocket({
+      ...context,
+      path: AdminSocketPath,
+      inspect: () => worker?.inspect(),
+      report: () => agent.dataplane?.report(),
+      explain: (flow) => agent.explain(flow),
+      staged: () => agent.dataplane?.staged(readTrackedFlows()),
+      flows: () => (settings.current.values.FlowLogsLocalReporter === "Enabled" ? flows : undefined),
+    });
+    shutdown.onStop("admin socket", closeSocket);
+  }
   shutdown.onStop("agent", () => agent.stop());
   void agent.start();
   startup.report({ live: true, ready: true, detail: "started" });

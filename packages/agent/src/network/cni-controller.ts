@@ -2,7 +2,7 @@ import { type FSWatcher, watch } from "node:fs";
 import { join } from "node:path";
 import { type Clock, messageOf, sleep } from "@bulrush/base";
 import { podNetworks } from "@bulrush/calc";
-import { type FelixConfig } from "@bulrush/config";
+import type { FelixConfig } from "@bulrush/config";
 import type { FromDataplane } from "@bulrush/dataplane";
 import { type NodeNetwork, publishNodeNetwork } from "@bulrush/datastore";
 import type { Block, NodeResource, Update } from "@bulrush/model";

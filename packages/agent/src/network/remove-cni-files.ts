@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { type FelixConfig } from "@bulrush/config";
+import type { FelixConfig } from "@bulrush/config";
 import { firstForeignConfig, removeOwnConfigs } from "./cni-config.ts";
 import { removeFiles } from "./files.ts";
 import { GATE_PLUGIN } from "./gate.ts";

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { DataplaneState } from "@bulrush/calc";
-import type { DataplaneEvents, FromDataplane } from "@bulrush/dataplane";
+import { loadFelixConfig } from "@bulrush/config";
+import { type DataplaneConfig, dataplaneConfig, type DataplaneEvents, type FromDataplane } from "@bulrush/dataplane";
 import type { ToDataplane } from "@bulrush/proto";
 import { COUNTERS } from "../testing/agent-rig.ts";
 import { type HostExplanation, LiveDataplane } from "./live-dataplane.ts";
@@ -51,7 +52,7 @@ async function rig() {
   const live = await LiveDataplane.start(
     (settings, events) => {
       if (state.fails) return Promise.reject(new Error("no sockets"));
-      const one: Started = { settings: settings.get("X") ?? "", sends: 0, sent: [], marks: [], events, stopped: false };
+      const one: Started = { settings: settings.LogPrefix, sends: 0, sent: [], marks: [], events, stopped: false };
       started.push(one);
       return Promise.resolve({
         send(messages) {
@@ -66,7 +67,7 @@ async function rig() {
         },
       });
     },
-    new Map([["X", "1"]]),
+    named("1"),
     {
       onMessage: (message) => void told.push(message),
       onApplied: (sequence) => void heard.push(sequence),
@@ -93,7 +94,7 @@ test("reconfigure() starts the next dataplane before it stops the last one, and 
   await live.send(WORLD);
   await live.send([{ msg: "IPSetDeltaUpdate", id: "s:x", added_members: ["10.0.0.3"], removed_members: ["10.0.0.1"] }]);
   live.mark(5);
-  await live.reconfigure(new Map([["X", "2"]]));
+  await live.reconfigure(named("2"));
   assert.deepEqual([started.length, at(0).stopped, at(1).settings, at(1).marks], [2, true, "2", [5]]);
   assert.deepEqual(known(at(1).sent), known(at(0).sent));
   await live.send([{ msg: "WorkloadEndpointRemove", id: workload("a") }]);
@@ -106,7 +107,7 @@ test("a next dataplane that cannot be started leaves the last one as it is", asy
   const { live, at, started, state } = await rig();
   await live.send(WORLD);
   state.fails = true;
-  await assert.rejects(live.reconfigure(new Map()), /no sockets/);
+  await assert.rejects(live.reconfigure(named("")), /no sockets/);
   await live.send([{ msg: "WorkloadEndpointRemove", id: workload("a") }]);
   assert.deepEqual([started.length, at(0).stopped, at(0).sent.length], [1, false, WORLD.length + 1]);
 });
@@ -114,7 +115,7 @@ test("a next dataplane that cannot be started leaves the last one as it is", asy
 test("what is sent while dataplanes change comes after what was known, and marks do too", async () => {
   const { live, at } = await rig();
   await live.send(WORLD);
-  const changing = live.reconfigure(new Map());
+  const changing = live.reconfigure(named(""));
   const sending = live.send([{ msg: "WorkloadEndpointRemove", id: workload("a") }]);
   live.mark(9);
   await Promise.all([changing, sending]);
@@ -126,7 +127,7 @@ test("what is sent while dataplanes change comes after what was known, and marks
 test("renew() keeps the last dataplane until another graph sends its first messages", async () => {
   const { live, at } = await rig();
   await live.send(WORLD);
-  await live.renew(new Map([["X", "3"]]));
+  await live.renew(named("3"));
   assert.deepEqual([at(0).stopped, at(1).sent], [false, []]);
   await live.send(WORLD);
   assert.deepEqual([at(0).stopped, at(1).sent.length], [true, WORLD.length]);
@@ -136,8 +137,8 @@ test("renew() keeps the last dataplane until another graph sends its first messa
 test("settings that change while a renewal waits are those of the one that takes over, and it alone is heard", async () => {
   const { live, at, heard, started, statuses } = await rig();
   await live.send(WORLD);
-  await live.renew(new Map([["X", "2"]]));
-  await live.reconfigure(new Map([["X", "3"]]));
+  await live.renew(named("2"));
+  await live.reconfigure(named("3"));
   assert.deepEqual(
     started.map(({ stopped }) => stopped),
     [false, true, false],
@@ -156,7 +157,7 @@ test("settings that change while a renewal waits are those of the one that takes
 test("an empty send leaves a renewal waiting, and goes to the one in charge", async () => {
   const { live, at } = await rig();
   await live.send(WORLD);
-  await live.renew(new Map());
+  await live.renew(named(""));
   await live.send([]);
   assert.deepEqual([at(0).stopped, at(0).sends, at(1).sends], [false, 2, 0]);
   assert.deepEqual(live.sizes(), { endpoints: 1, policies: 1, ipSets: 1 });
@@ -166,8 +167,8 @@ test("an empty send leaves a renewal waiting, and goes to the one in charge", as
 
 test("a renewal that takes the place of another stops it, and the end of the one that waits is told", async () => {
   const { live, at, heard } = await rig();
-  await live.renew(new Map());
-  await live.renew(new Map());
+  await live.renew(named(""));
+  await live.renew(named(""));
   at(1).events.onFatal?.(new Error("unused"));
   at(2).events.onFatal?.(new Error("waits"));
   assert.deepEqual([at(0).stopped, at(1).stopped, at(2).stopped, heard], [false, true, false, ["waits"]]);
@@ -182,7 +183,7 @@ test("the owner is not told twice that it is in sync, hears nothing of the last 
   at(0).events.onMessage?.(up("a"));
   at(0).events.onMessage?.(up("b"));
   at(0).events.onMessage?.({ msg: "DataplaneInSync" });
-  await live.reconfigure(new Map());
+  await live.reconfigure(named(""));
   told.length = 0;
   at(0).events.onMessage?.(up("late"));
   at(1).events.onMessage?.(up("a"));
@@ -201,7 +202,7 @@ test("counters go on over dataplanes, and a host that was ready stays so", async
       counters: { ...COUNTERS, messages },
     }) as const;
   at(0).events.onStatus?.(status(7, true));
-  await live.reconfigure(new Map());
+  await live.reconfigure(named(""));
   at(0).events.onStatus?.({ ...status(9, false), phase: "stopped" });
   at(1).events.onStatus?.(status(2, false));
   assert.deepEqual([state.messages, statuses], [9, [true, true]]);
@@ -212,7 +213,7 @@ test("problems stay reported until a replacement dataplane has applied", async (
   const problems = [{ kind: "UnprotectedPod", subject: "shop/db", message: "", remedy: "" }] as const;
   const status = { phase: "in-sync", reason: "", ready: true, protection: HEALTHY, counters: COUNTERS } as const;
   at(0).events.onStatus?.({ ...status, protection: { workloads: 1, problems } });
-  await live.reconfigure(new Map());
+  await live.reconfigure(named(""));
   at(1).events.onStatus?.({ ...status, phase: "programming", ready: false });
   assert.deepEqual(live.report().problems, problems);
   at(1).events.onStatus?.(status);
@@ -320,3 +321,8 @@ test("LiveDataplane.explain() judges a flow at a pod of this host by what the da
   assert.match(String(verdictOf("shop/elsewhere")), /Unknown pod.*own host only/);
   assert.match(String(verdictOf("fd00::1")), /\S/, "there is no such address at the pod");
 });
+
+/** A configuration that the fake dataplanes can tell apart. */
+function named(LogPrefix: string): DataplaneConfig {
+  return dataplaneConfig({ ...loadFelixConfig({}).values, LogPrefix });
+}

@@ -1,4 +1,4 @@
-import { type FelixConfig } from "@bulrush/config";
+import type { FelixConfig } from "@bulrush/config";
 import type { readWireguardDevices } from "@bulrush/dataplane";
 import type { Logger, Metrics } from "@bulrush/service";
 

@@ -1,5 +1,5 @@
 import type { Clock } from "@bulrush/base";
-import { type FelixConfig } from "@bulrush/config";
+import type { FelixConfig } from "@bulrush/config";
 import type { DatastoreConfig } from "@bulrush/datastore";
 import type { Logger } from "@bulrush/service";
 import { datastoreOf } from "./datastore-writer.ts";

@@ -1,5 +1,5 @@
 import type { Clock } from "@bulrush/base";
-import { type FelixConfig } from "@bulrush/config";
+import type { FelixConfig } from "@bulrush/config";
 import {
   type DatastoreConfig,
   datastoreConfigFromEnvironment,

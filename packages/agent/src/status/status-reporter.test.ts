@@ -85,7 +85,7 @@ test("the process reports after 10 s and then at each interval, with and without
   assert.equal(store.calls.splice(0).length, 2);
   const second = JSON.parse(store.held.get(`${HOST}last_reported_status`) ?? "") as Record<string, unknown>;
   assert.deepEqual([second["first_update"], (second["uptime"] as number) >= 40], [false, true]);
-  reporter.update({ ...SETTINGS, ReportingIntervalSecs: 0, EndpointReportingEnabled: false });
+  reporter.onSettings({ ...SETTINGS, ReportingIntervalSecs: 0, EndpointReportingEnabled: false });
   await pass(100);
   assert.deepEqual(store.calls, []);
   assert.ok(clock.nowMs() > 0);
@@ -147,7 +147,7 @@ test("reports of endpoints begin when a setting asks for them, and a region is i
   reporter.onDataplane({ msg: "DataplaneInSync" });
   await pass(30);
   assert.deepEqual(store.calls, []);
-  reporter.update({ ...SETTINGS, ReportingIntervalSecs: 0, OpenstackRegion: "north" });
+  reporter.onSettings({ ...SETTINGS, ReportingIntervalSecs: 0, OpenstackRegion: "north" });
   await pass(5);
   assert.deepEqual([...store.held.keys()], [`/calico/felix/v2/region-north/host/h/${keyOf("a")}`]);
 });

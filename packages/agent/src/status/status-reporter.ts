@@ -1,5 +1,5 @@
 import { type CancelTimer, type Clock, messageOf } from "@bulrush/base";
-import { type FelixConfig } from "@bulrush/config";
+import type { FelixConfig } from "@bulrush/config";
 import type { FromDataplane } from "@bulrush/dataplane";
 import type { StatusStore } from "@bulrush/datastore";
 import type { Logger } from "@bulrush/service";
@@ -67,7 +67,7 @@ export class StatusReporter {
   }
 
   /** Takes up other settings. */
-  update(settings: StatusSettings): void {
+  onSettings(settings: StatusSettings): void {
     const before = this.#settings;
     this.#settings = settings;
     if (settings.OpenstackRegion !== before.OpenstackRegion) {

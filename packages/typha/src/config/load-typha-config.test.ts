@@ -47,7 +47,11 @@ const TLS: readonly [name: string, env: Readonly<Record<string, string>>, missin
   ["one file", { TYPHA_SERVERKEYFILE: "k" }, /ServerCertFile, CAFile, ClientCN or ClientURISAN/],
   ["three files without an identity", FILES, /missing: ClientCN or ClientURISAN/],
   ["only an identity", { TYPHA_CLIENTCN: "x" }, /ServerKeyFile, ServerCertFile, CAFile/],
-  ["a file that does not exist", { ...FILES, TYPHA_CAFILE: "missing", TYPHA_CLIENTCN: "x" }, /CAFile/],
+  [
+    "a file that does not exist",
+    { ...FILES, TYPHA_CAFILE: "missing", TYPHA_CLIENTCN: "x" },
+    /TYPHA_CAFILE: "missing" does not exist/,
+  ],
   ["files and a common name", { ...FILES, TYPHA_CLIENTCN: "x" }, ""],
   ["files and a URI", { ...FILES, TYPHA_CLIENTURISAN: "x" }, ""],
   ["files and both", { ...FILES, TYPHA_CLIENTCN: "x", TYPHA_CLIENTURISAN: "y" }, ""],

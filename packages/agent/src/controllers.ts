@@ -1,0 +1,83 @@
+import type { Clock } from "@bulrush/base";
+import type { FelixConfig } from "@bulrush/config";
+import { type DatastoreWriter, openStatusStore } from "@bulrush/datastore";
+import { publishWireguardKey, reconcileTunnelAddresses, takeOverAddress } from "@bulrush/ipam";
+import type { HealthAggregator, Logger, Metrics } from "@bulrush/service";
+import type { AgentListener } from "./agent.ts";
+import type { ProcessOptions } from "./config/local-settings.ts";
+import { CniController } from "./network/cni-controller.ts";
+import { datastoreOf, withDatastoreWriter } from "./source/datastore-writer.ts";
+import { StatusReporter } from "./status/status-reporter.ts";
+import { MachineArrivals } from "./tunnel/machine-arrivals.ts";
+import { TunnelAddresses } from "./tunnel/tunnel-addresses.ts";
+import { WireguardKeys } from "./tunnel/wireguard-keys.ts";
+
+const WRITE_TIMEOUT_MS = 30_000;
+/** Includes the time spent waiting for other writers of the same IPAM records. */
+const RECONCILE_TIMEOUT_MS = 120_000;
+
+/** A listener that writes somewhere other than the kernel. */
+interface Controller extends AgentListener {
+  stop(): void | Promise<void>;
+}
+
+interface ControllerContext extends Pick<ProcessOptions, "env"> {
+  /** The local settings. Controllers receive the effective ones through `onSettings`. */
+  readonly config: FelixConfig;
+  readonly clock: Clock;
+  readonly random: () => number;
+  readonly logger: Logger;
+  readonly health: HealthAggregator;
+  readonly metrics: Metrics;
+  readonly hasRules: () => boolean;
+}
+
+/** Creates the enabled controllers, by name. Each opens the datastore only when it has something to write. */
+export function createControllers(context: ControllerContext): Record<string, Controller> {
+  const { clock, config, env, logger } = context;
+  const node = config.FelixHostname;
+  const datastore = () => datastoreOf(config, env);
+  const write = async <T>(limitMs: number, work: (writer: DatastoreWriter, signal: AbortSignal) => Promise<T>) =>
+    withDatastoreWriter(datastore(), { clock, limitMs }, work);
+
+  const controllers: Record<string, Controller> = {
+    "status reports": new StatusReporter({
+      ...context,
+      hostname: node,
+      settings: config,
+      open: async () => openStatusStore(datastore(), { clock, logger }),
+    }),
+    "WireGuard keys": new WireguardKeys({
+      ...context,
+      publish: (family, publicKey) =>
+        write(WRITE_TIMEOUT_MS, (writer, signal) => publishWireguardKey(writer, { node, family, publicKey, signal })),
+    }),
+    "live migrations": new MachineArrivals({
+      ...context,
+      // Addresses from a Node's pod CIDR have no IPAM records.
+      takeOver: async (address, pod) =>
+        datastore().usePodCIDR !== true &&
+        write(WRITE_TIMEOUT_MS, (writer, signal) => takeOverAddress(writer, { address, pod, signal })),
+    }),
+  };
+  if (config.TunnelAddresses === "Enabled") {
+    let wireguardHostEncryption = config.WireguardHostEncryptionEnabled;
+    controllers["tunnel addresses"] = new TunnelAddresses({
+      ...context,
+      hostname: node,
+      onSettings({ WireguardHostEncryptionEnabled }) {
+        const hasChanged = WireguardHostEncryptionEnabled !== wireguardHostEncryption;
+        wireguardHostEncryption = WireguardHostEncryptionEnabled;
+        return hasChanged;
+      },
+      async reconcile() {
+        if (datastore().usePodCIDR === true) return [];
+        return write(RECONCILE_TIMEOUT_MS, (writer, signal) =>
+          reconcileTunnelAddresses(writer, { node, signal, now: () => clock.nowMs(), wireguardHostEncryption }),
+        );
+      },
+    });
+  }
+  if (config.CNIConfDir !== "") controllers["CNI"] = new CniController({ ...context, hadRules: context.hasRules() });
+  return controllers;
+}
