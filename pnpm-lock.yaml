@@ -355,6 +355,9 @@ importers:
       '@bulrush/typha':
         specifier: workspace:*
         version: link:../typha
+      execa:
+        specifier: 10.2.1
+        version: 10.2.1
 
   packages/dataplane:
     dependencies:
@@ -447,6 +450,10 @@ importers:
       '@bulrush/selector':
         specifier: workspace:*
         version: link:../selector
+    devDependencies:
+      '@bulrush/testkit':
+        specifier: workspace:*
+        version: link:../testkit
 
   packages/ip: {}
 

@@ -29,7 +29,6 @@ COPY . .
 # Types are checked by `npm run check`.
 RUN node_modules/.bin/tsc -b --noCheck packages/typha packages/agent packages/ctl \
     && node --conditions=bulrush-source packages/console/build/main.ts /out/console \
-    && rm -r packages/testkit \
     && find packages/*/dist proto/dist -name '*.js' -exec cp --parents -t /out {} +
 
 # Both images share these layers, so a node that runs both downloads them once. The workspace's own copy of

@@ -1,5 +1,5 @@
 /** Clients for the HTTP endpoints of a process on 127.0.0.1. All reject if the port is not open. */
-import type { ClientView, StatusView } from "@bulrush/typha";
+import type { ClientView, StatusView } from "@bulrush/proto/admin";
 
 function get(port: number, path: string): Promise<Response> {
   return fetch(`http://127.0.0.1:${port}${path}`);

@@ -1,9 +1,9 @@
 import { join } from "node:path";
 import type { SyncStatus } from "@bulrush/model";
 import type { SyncClient } from "@bulrush/sync-client";
+import { startTestClient } from "@bulrush/sync-client/testing";
 import { type Check, freePorts, tempDirectory, waitFor } from "@bulrush/testkit";
 import { fetchMetricLines, fetchReadiness, fetchStatus } from "./endpoints.ts";
-import { createFelixClient } from "./lab/felix-client.ts";
 import { Program } from "./program.ts";
 
 export interface TyphaProcessOptions {
@@ -33,20 +33,16 @@ export class TyphaProcess {
   private constructor(program: Program, syncPort: number, ports: Record<"health" | "metrics" | "admin", number>) {
     this.#program = program;
     this.#ports = ports;
-    this.#client = createFelixClient({
-      servers: [{ host: "127.0.0.1", port: syncPort }],
-      callbacks: {
-        onUpdates: (updates) => {
-          for (const { path, value } of updates) {
-            if (value !== undefined) this.state.set(path, value);
-            else if (this.state.delete(path)) this.deleted.push(path);
-          }
-        },
-        onStatusUpdated: (status) => void this.statuses.push(status),
-        onSequence: () => undefined,
+    const client = { servers: [{ host: "127.0.0.1", port: syncPort }], backoffInitialMs: 50, backoffMaxMs: 250 };
+    this.#client = startTestClient(client, {
+      onUpdates: (updates) => {
+        for (const { path, value } of updates) {
+          if (value !== undefined) this.state.set(path, value);
+          else if (this.state.delete(path)) this.deleted.push(path);
+        }
       },
+      onStatusUpdated: (status) => void this.statuses.push(status),
     });
-    this.#client.start();
   }
 
   /** Resolves when it has been started; nothing is waited for. */

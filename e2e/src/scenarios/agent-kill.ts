@@ -14,26 +14,22 @@ export const agentKill: Scenario = {
     let longestGapMs = 0;
     try {
       const traffic = await startGuardedTraffic(session);
+      const observe = async (phase: string): Promise<void> => {
+        await waitFor(() => traffic.report().every(({ sent }) => sent > 30));
+        longestGapMs = Math.max(longestGapMs, checkTraffic(traffic.report(), phase, MAX_GAP_MS).longestGapMs);
+      };
       for (let round = 1; round <= rounds; round++) {
         const before = ["host-a", "host-b"].map((host) => nftGeneration(session, host));
         traffic.reset();
         await Promise.all(["host-a", "host-b"].map((host) => session.cluster.agent(host).stop("SIGKILL")));
         // New connections and datagrams keep coming while nobody is there: wait for a good number of them.
-        await waitFor(() => traffic.report().every(({ sent }) => sent > 30));
-        ({ longestGapMs } = longest(
-          longestGapMs,
-          checkTraffic(traffic.report(), "While the agents were dead", MAX_GAP_MS),
-        ));
+        await observe("While the agents were dead");
         traffic.reset();
         // Every other restart has no saved state, as on the first start after a migration from Calico.
         const env = round % 2 === 0 ? { FELIX_STATEDIR: "none" } : {};
         for (const host of ["host-a", "host-b"]) session.cluster.startAgent(host, env);
         await session.refresh();
-        await waitFor(() => traffic.report().every(({ sent }) => sent > 30));
-        ({ longestGapMs } = longest(
-          longestGapMs,
-          checkTraffic(traffic.report(), "While the agents restarted", MAX_GAP_MS),
-        ));
+        await observe("While the agents restarted");
         const after = ["host-a", "host-b"].map((host) => nftGeneration(session, host));
         if (after.join() !== before.join())
           throw new Error(
@@ -48,7 +44,3 @@ export const agentKill: Scenario = {
     return { rounds, leaked: 0, longestGapMs, kernelWritesAtRestart: 0 };
   },
 };
-
-function longest(known: number, found: { readonly longestGapMs: number }): { longestGapMs: number } {
-  return { longestGapMs: Math.max(known, found.longestGapMs) };
-}

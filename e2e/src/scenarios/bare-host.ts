@@ -1,8 +1,9 @@
 import { must } from "@bulrush/base";
 import { parseAddress } from "@bulrush/ip";
 import type { Resource } from "@bulrush/model";
+import type { Expected } from "../harness/lab/cells.ts";
 import type { HostPlan } from "../harness/lab/plan.ts";
-import { type Expected, LoneAgent } from "../harness/lab/standalone-agent.ts";
+import { LoneAgent } from "../harness/lab/standalone-agent.ts";
 import { calico } from "../harness/resources.ts";
 import type { Scenario } from "./scenario.ts";
 

@@ -3,7 +3,7 @@ import type { Resource } from "@bulrush/model";
 import { ClusterWorld } from "../harness/cluster/cluster-fixture.ts";
 import { measureSlo, sloWorld } from "../harness/cluster/latency-slo.ts";
 import { type NodeProcess, whyNotReady } from "../harness/cluster/node-process.ts";
-import { type Cell, tryCells } from "../harness/cluster/try-cells.ts";
+import { type Cell, mismatches, probesFor } from "../harness/lab/cells.ts";
 import { verifyTraffic } from "../harness/cluster/verify-traffic.ts";
 import { cellsOfCase, loadClusterPolicyCases } from "../harness/oracles/cluster-policy-cases.ts";
 import { cellsOf, loadOracleCases } from "../harness/oracles/network-policy-cases.ts";
@@ -131,7 +131,7 @@ class Story {
   }
 
   async #try(cells: readonly Cell[], what: string): Promise<void> {
-    const wrong = await tryCells(this.#world, cells);
+    const wrong = await mismatches(this.#world.prober, probesFor(this.#world.network, cells));
     this.figures["cells"] = (this.figures["cells"] ?? 0) + cells.length;
     if (wrong.length === 0) return;
     throw new Error(`${this.#world.logs()}\n${what}: packets go another way:\n${wrong.slice(0, 20).join("\n")}`);

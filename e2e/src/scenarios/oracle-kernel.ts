@@ -1,9 +1,9 @@
 import { join } from "node:path";
 import type { Resource } from "@bulrush/model";
-import { describeFlow, type PodFlow } from "../harness/lab/matrix.ts";
+import { mismatches, probesFor } from "../harness/lab/cells.ts";
 import { LabSession } from "../harness/lab/session.ts";
 import { writeManifest } from "../harness/lab/write-manifest.ts";
-import { cellsOf, loadOracleCases, type OracleCase, type OracleStep } from "../harness/oracles/network-policy-cases.ts";
+import { cellsOf, loadOracleCases, type OracleCase } from "../harness/oracles/network-policy-cases.ts";
 import { OracleWorld } from "../harness/oracles/network-policy-fixture.ts";
 import { WORK_DIR } from "../harness/lab/guarded-fixture.ts";
 import type { Scenario, ScenarioFigures, ScenarioOptions } from "./scenario.ts";
@@ -46,40 +46,6 @@ export function someCases(cases: readonly OracleCase[]): OracleCase[] {
   return cases.filter((one) => chosen.has(one));
 }
 
-async function wrongCells(
-  session: LabSession,
-  step: OracleStep,
-  families: readonly (4 | 6)[],
-): Promise<{ tried: number; wrong: string[] }> {
-  const pods = new Map(session.plan.pods.map((pod) => [pod.name, pod]));
-  const cells = cellsOf(step);
-  const tries = cells.flatMap((cell) => {
-    const from = pods.get(cell.from);
-    const to = pods.get(cell.to);
-    if (from === undefined || to === undefined || to.addresses.length === 0)
-      throw new Error(`The lab lacks ${cell.from} or ${cell.to}`);
-    const addresses = to.addresses.filter(({ family }) => families.includes(family));
-    return addresses.map((address) => {
-      const flow: PodFlow = { from, to, address, protocol: cell.protocol, port: cell.port };
-      return { cell, flow };
-    });
-  });
-  const answers = await session.cluster.prober.run(
-    tries.map(({ cell, flow }) => {
-      const from = session.cluster.network.pod(flow.from.name);
-      if (from === undefined) throw new Error(`The lab lacks the pod ${flow.from.name}`);
-      const { address: to, port, protocol } = flow;
-      return { from: from.namespace, to, protocol, port, expect: cell.connects };
-    }),
-  );
-  const wrong = tries.flatMap(({ cell, flow }, i) =>
-    answers[i] === cell.connects
-      ? []
-      : [`${describeFlow(flow)} ${answers[i] === true ? "connects" : "does not connect"}`],
-  );
-  return { tried: tries.length, wrong };
-}
-
 /** Without a wire, the fabric knows where every pod is. */
 export async function runOracleCases(
   cases: readonly OracleCase[],
@@ -107,9 +73,10 @@ export async function runOracleCases(
         for (const action of step.actions) world.apply(action);
         write(world);
         await session.refresh();
-        const { tried, wrong } = await wrongCells(session, step, wire?.families(world.resources()) ?? [4]);
+        const probes = probesFor(session.cluster.network, cellsOf(step), wire?.families(world.resources()));
+        const wrong = await mismatches(session.cluster.prober, probes);
         totals.steps++;
-        totals.cells += tried;
+        totals.cells += probes.length;
         for (const text of wrong) failures.push(`${one.description}, step ${i}: ${text}`);
       }
       totals.cases++;

@@ -3,8 +3,9 @@ import { convertResources } from "@bulrush/convert";
 import { formatAddress, formatCidr, cidrOf, parseAddress } from "@bulrush/ip";
 import { CALICO_V3, type Resource } from "@bulrush/model";
 import { openRouteConnection } from "@bulrush/netlink";
+import type { Expected } from "../harness/lab/cells.ts";
 import { planLab } from "../harness/lab/plan.ts";
-import { type Expected, LoneAgent } from "../harness/lab/standalone-agent.ts";
+import { LoneAgent } from "../harness/lab/standalone-agent.ts";
 import type { Scenario } from "./scenario.ts";
 
 /** linux/rtnetlink.h and linux/neighbour.h. */

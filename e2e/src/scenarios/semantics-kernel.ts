@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import type { PodFlow } from "../harness/lab/matrix.ts";
+import { mismatches, probesFor } from "../harness/lab/cells.ts";
 import { LabSession } from "../harness/lab/session.ts";
 import { writeManifest } from "../harness/lab/write-manifest.ts";
 import { loadSemanticsCases, type SemanticsCase } from "../harness/oracles/semantics-cases.ts";
@@ -17,36 +17,14 @@ function showCase({ manifests }: SemanticsCase): void {
   writeManifest(join(MANIFESTS, "case.yaml"), readFileSync(own, "utf8"));
 }
 
-async function wrongFlows(session: LabSession, one: SemanticsCase): Promise<string[]> {
-  const pods = new Map(session.plan.pods.map((pod) => [pod.name, pod]));
-  const flows = one.flows.map((flow): PodFlow => {
-    const from = pods.get(flow.from);
-    const to = pods.get(flow.to);
-    if (from === undefined || to === undefined) throw new Error(`The lab lacks ${flow.from} or ${flow.to}`);
-    const families = flow.ipVersion === undefined ? ([4, 6] as const) : [flow.ipVersion];
-    const address = families
-      .filter((family) => from.addresses.some((own) => own.family === family))
-      .map((family) => to.addresses.find((other) => other.family === family))
-      .find((found) => found !== undefined);
-    if (address === undefined) throw new Error(`${flow.from} and ${flow.to} have no address family in common`);
-    return { from, to, address, protocol: flow.protocol, port: flow.port };
+function wrongFlows({ cluster: { network, prober } }: LabSession, one: SemanticsCase): Promise<string[]> {
+  const hasIPv4 = (pod: string) => network.pod(pod)?.plan.addresses.some(({ family }) => family === 4) === true;
+  const probes = one.flows.flatMap((flow) => {
+    const family = flow.ipVersion ?? (hasIPv4(flow.from) && hasIPv4(flow.to) ? 4 : 6);
+    const first = probesFor(network, [{ ...flow, connects: flow.verdict === "allow" }], [family]).slice(0, 1);
+    return first.map((probe) => ({ ...probe, what: `${one.flowFile}:${flow.line}: ${probe.what}` }));
   });
-  const answers = await session.cluster.prober.run(
-    flows.map(({ from, address, protocol, port }, i) => {
-      const pod = session.cluster.network.pod(from.name);
-      const flow = one.flows[i];
-      if (pod === undefined || flow === undefined) throw new Error(`The lab lacks the pod ${from.name}`);
-      const source = flow.sourcePort === undefined ? {} : { sourcePort: flow.sourcePort };
-      return { from: pod.namespace, to: address, protocol, port, expect: flow.verdict === "allow", ...source };
-    }),
-  );
-  return one.flows.flatMap((flow, i) =>
-    answers[i] === (flow.verdict === "allow")
-      ? []
-      : [
-          `${one.flowFile}:${flow.line}: ${flow.from} -> ${flow.to} ${flow.protocol}/${flow.port} ${answers[i] === true ? "connects" : "does not connect"}`,
-        ],
-  );
+  return mismatches(prober, probes);
 }
 
 export const semanticsKernel: Scenario = {

@@ -8,4 +8,4 @@ export { kernelTests, otherNamespace, skipWithoutDscp, skipWithoutNamespaces } f
 export { Choices, testRandom } from "./random.ts";
 export { type RecordingLogger, recordingLogger } from "./recording-logger.ts";
 export { runReadme } from "./run-readme.ts";
-export { type Check, waitFor } from "./wait-for.ts";
+export { type Check, waitFor, type WaitOptions } from "./wait-for.ts";

@@ -48,6 +48,16 @@ export class Choices {
     return out;
   }
 
+  /** Up to `max` distinct elements. Every possible length is equally likely. */
+  subset<T>(list: readonly T[], max: number = list.length): T[] {
+    return this.some(list, 0, Math.min(max, list.length));
+  }
+
+  /** The results of up to `max` calls of `make`. */
+  many<T>(max: number, make: () => T): T[] {
+    return Array.from({ length: this.between(0, max) }, make);
+  }
+
   /** Calls `make` with this probability. */
   maybe<T>(probability: number, make: () => T): T | undefined {
     return this.chance(probability) ? make() : undefined;

@@ -1,10 +1,8 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { systemClock } from "@bulrush/base";
 import { openRouteConnection } from "@bulrush/netlink";
-import { createMetrics, HealthAggregator, silentLogger } from "@bulrush/service";
-import { tempDirectory, testRandom, waitFor } from "@bulrush/testkit";
-import { createTypha, loadTyphaConfig, RANDOM_PORT } from "@bulrush/typha";
+import { tempDirectory, waitFor } from "@bulrush/testkit";
+import { startTestTypha } from "@bulrush/typha/testing";
 import { fetchReadiness } from "../../harness/endpoints.ts";
 import { Program } from "../../harness/program.ts";
 import { customerStore, interfaceOf, LOCAL_HOST, LOCAL_PODS } from "./customer-store.ts";
@@ -24,7 +22,6 @@ const CALM_LOOKS = 10;
 const CALM_SHARE = 0.02;
 
 const remotePods = Number(process.argv[2]);
-const clock = systemClock({ keepAlive: true });
 const folder = tempDirectory();
 
 const kernel = openRouteConnection();
@@ -35,21 +32,7 @@ for (let i = 0; i < LOCAL_PODS; i++) {
 }
 kernel.close();
 
-const typha = createTypha(
-  { ...loadTyphaConfig({ env: {} }).values, ServerHost: "127.0.0.1", ServerPort: RANDOM_PORT, AdminPort: 0 },
-  {
-    clock,
-    random: testRandom,
-    newEpoch: () => "bench",
-    logger: silentLogger,
-    metrics: createMetrics(),
-    health: new HealthAggregator(clock),
-    openDatastore: () => Promise.resolve(customerStore(remotePods)),
-    serverName: "typha",
-  },
-);
-typha.start();
-const { port } = await typha.listening;
+const { port } = await startTestTypha({ openDatastore: () => Promise.resolve(customerStore(remotePods)) });
 const agent = new Program(process.execPath, {
   args: [AGENT],
   logFile: join(folder, "agent.log"),

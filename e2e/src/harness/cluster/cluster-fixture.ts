@@ -5,18 +5,19 @@ import { convertResources } from "@bulrush/convert";
 import { formatAddress, parseAddress } from "@bulrush/ip";
 import type { Resource, Update } from "@bulrush/model";
 import { openRouteConnection } from "@bulrush/netlink";
-import type { ServerAddress, TLSMaterial } from "@bulrush/sync-client";
+import { type ServerAddress, type SyncClient, tlsFromParameters } from "@bulrush/sync-client";
+import { startTestClient } from "@bulrush/sync-client/testing";
 import { type FaultProxy, waitFor } from "@bulrush/testkit";
 import type { KubeAdmin } from "../kube/kube-admin.ts";
 import { writeKubeconfig } from "../kube/kube-files.ts";
 import { ShippedRole } from "../kube/shipped-role.ts";
-import { SYNC_PORT } from "../lab/cluster.ts";
+import { reconcilePods, SYNC_PORT } from "../lab/cluster.ts";
 import { KubernetesStore, putObject } from "../lab/kubernetes-store.ts";
 import { LabNetwork } from "../lab/network.ts";
 import { type LabPlan, planLab } from "../lab/plan.ts";
 import { Prober } from "../lab/prober.ts";
 import { type Env, Program } from "../program.ts";
-import { agentTlsEnv, typhaTlsEnv } from "../tls.ts";
+import { agentTlsEnv, clientTlsParameters, typhaTlsEnv } from "../tls.ts";
 import { type ClusterTls, issueClusterTls } from "./cluster-tls.ts";
 import { type ClusterNode, type NodeProcess, stopGracefully, whyNotReady } from "./node-process.ts";
 import { TyphaView } from "./typha-view.ts";
@@ -149,7 +150,8 @@ export class ClusterWorld {
   async write(resources: readonly Resource[]): Promise<void> {
     const { updates, problems } = await this.store.sync([...this.nodeResources(), ...resources]);
     if (problems.length > 0) throw new Error(problems.join("\n"));
-    this.#reshape(resources, updates);
+    this.#plan = planLab([...this.nodeResources(), ...resources], updates);
+    reconcilePods(this, this.#plan);
   }
 
   /** Where agents find the Typhas now. */
@@ -157,10 +159,10 @@ export class ClusterWorld {
     return this.typhas.map(({ node }) => ({ host: node.address, port: SYNC_PORT }));
   }
 
-  /** With the certificate of an agent. */
-  async clientTls(): Promise<TLSMaterial> {
-    const [view] = this.#typhas.values();
-    return must(view, "a Typha").tls();
+  /** Starts an additional client with an agent's certificate. The caller stops it. */
+  startClient(hostname: string): SyncClient {
+    const tls = must(tlsFromParameters(clientTlsParameters(this.tls.client)), "TLS");
+    return startTestClient({ servers: this.servers(), tls, hostname });
   }
 
   /** As `kubectl port-forward` for a Typha's admin API. The caller closes it. */
@@ -206,13 +208,6 @@ export class ClusterWorld {
   addPod(plan: LabPlan["pods"][number]): void {
     const { namespace } = this.network.addPod(plan);
     for (const { protocol, port } of plan.ports) this.prober.serve(namespace, protocol, port);
-  }
-
-  removePod(name: string): void {
-    const pod = this.network.pod(name);
-    if (pod === undefined) return;
-    this.prober.remove(pod.namespace);
-    this.network.removePod(name);
   }
 
   /** Polls until `holds` returns undefined instead of a reason. Fails at once if a Typha or an agent has exited. */
@@ -281,15 +276,6 @@ export class ClusterWorld {
 
   async #waitUntilReady(processes: readonly NodeProcess[]): Promise<void> {
     for (const process of processes) await this.until(`${process.name} is ready`, () => whyNotReady(process));
-  }
-
-  #reshape(resources: readonly Resource[], updates: readonly Update[]): void {
-    const plan = planLab([...this.nodeResources(), ...resources], updates);
-    const wanted = new Map(plan.pods.map((pod) => [pod.name, pod]));
-    for (const { plan: old } of this.network.pods)
-      if (JSON.stringify(wanted.get(old.name)) !== JSON.stringify(old)) this.removePod(old.name);
-    for (const pod of plan.pods) if (this.network.pod(pod.name) === undefined) this.addPod(pod);
-    this.#plan = plan;
   }
 
   /** The Service has no selector, so its EndpointSlice is written here. */

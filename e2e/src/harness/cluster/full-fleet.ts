@@ -1,5 +1,4 @@
 import type { SyncClient } from "@bulrush/sync-client";
-import { startAckingClient } from "../../scenarios/soak/acking-client.ts";
 import type { ClusterWorld } from "./cluster-fixture.ts";
 import type { OperatorView } from "./operator-view.ts";
 
@@ -26,7 +25,7 @@ export async function fillFleet(
   try {
     const room = limit * world.typhas.length - (await look());
     const refused = new Set<number>();
-    for (let i = 0; i < room + tooMany; i++) clients.push(await startAckingClient(world, `extra-${i}`, "operations"));
+    for (let i = 0; i < room + tooMany; i++) clients.push(world.startClient(`extra-${i}`));
     const endMs = performance.now() + holdsMs;
     let broken: Error | undefined;
     await world.until("the fleet is full, and the others are told so", async () => {

@@ -1,5 +1,5 @@
+import { type CliResult, runCli } from "@bulrush/ctl/testing";
 import type { FaultProxy } from "@bulrush/testkit";
-import { type CtlResult, runCtl } from "../run-ctl.ts";
 import type { TlsFiles } from "../tls.ts";
 import type { ClusterWorld } from "./cluster-fixture.ts";
 
@@ -22,11 +22,11 @@ export class OperatorView {
   }
 
   /** `bulrushctl` with a port forward to every Typha. */
-  async ctl(args: readonly string[]): Promise<CtlResult> {
+  async ctl(args: readonly string[]): Promise<CliResult> {
     const forwards: FaultProxy[] = [];
     try {
       for (const typha of this.#world.typhas) forwards.push(await this.#world.forward(typha));
-      return await runCtl([...args, ...forwards.flatMap(({ url }) => ["--admin", url])], {});
+      return await runCli([...args, ...forwards.flatMap(({ url }) => ["--admin", url])]);
     } finally {
       for (const forward of forwards) forward.close();
     }
@@ -62,7 +62,7 @@ export class OperatorView {
   }
 }
 
-function tlsCheck(host: string, port: number, { caFile, certFile, keyFile }: TlsFiles): Promise<CtlResult> {
+function tlsCheck(host: string, port: number, { caFile, certFile, keyFile }: TlsFiles): Promise<CliResult> {
   const files = ["--ca-file", caFile, "--cert-file", certFile, "--key-file", keyFile, "--cn", "typha-server"];
-  return runCtl(["tls-check", "--addr", `${host}:${port}`, ...files], {});
+  return runCli(["tls-check", "--addr", `${host}:${port}`, ...files]);
 }

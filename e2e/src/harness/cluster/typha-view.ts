@@ -1,10 +1,8 @@
-import { must } from "@bulrush/base";
 import type { Update } from "@bulrush/model";
-import { type TLSMaterial, tlsFromParameters } from "@bulrush/sync-client";
 import { FaultProxy } from "@bulrush/testkit";
 import { ADMIN_PORT, SYNC_PORT } from "../lab/cluster.ts";
 import { Follower } from "../lab/follower.ts";
-import { clientTlsParameters, type TlsFiles } from "../tls.ts";
+import type { TlsFiles } from "../tls.ts";
 import type { NodeProcess } from "./node-process.ts";
 import { connectInside, getInside } from "./namespace-http.ts";
 
@@ -64,11 +62,6 @@ export class TyphaView {
   /** What `kubectl port-forward` gives for its admin API. */
   forward(): Promise<FaultProxy> {
     return FaultProxy.start(ADMIN_PORT, { dial: (port) => connectInside(this.#typha.node.network, port) });
-  }
-
-  /** For one more client. */
-  tls(): Promise<TLSMaterial> {
-    return must(tlsFromParameters(clientTlsParameters(this.#tls)), "TLS")();
   }
 
   close(): Promise<void> {

@@ -1,6 +1,7 @@
 import type { Clock } from "@bulrush/base";
 import type { Update } from "@bulrush/model";
-import { createSyncClient, type ServerAddress, type SyncClient, type TLSSource } from "@bulrush/sync-client";
+import type { ServerAddress, SyncClient, TLSSource } from "@bulrush/sync-client";
+import { startTestClient } from "@bulrush/sync-client/testing";
 
 export interface FleetClientOptions {
   readonly name: string;
@@ -28,26 +29,14 @@ export class FleetClient {
 
   constructor(options: FleetClientOptions) {
     const { name, servers, tls, clock, random, exists } = options;
-    this.client = createSyncClient({
-      servers: () => Promise.resolve(servers()),
-      tls,
-      hostname: name,
-      info: "fleet",
-      syncer: "felix",
-      clock,
-      random,
-      backoffInitialMs: 200,
-      backoffMaxMs: 2000,
-      staleLeaveMs: 5000,
-      callbacks: {
-        onUpdates: (updates) => this.#onUpdates(updates, exists),
-        onStatusUpdated: (status) => {
-          this.isInSync = status === "in-sync";
-        },
-        onSequence: (sequence) => this.client.ack(sequence),
+    const timing = { clock, random, backoffInitialMs: 200, backoffMaxMs: 2000, staleLeaveMs: 5000 };
+    const client = { servers: () => Promise.resolve(servers()), tls, hostname: name, ...timing };
+    this.client = startTestClient(client, {
+      onUpdates: (updates) => this.#onUpdates(updates, exists),
+      onStatusUpdated: (status) => {
+        this.isInSync = status === "in-sync";
       },
     });
-    this.client.start();
   }
 
   get versions(): ReadonlyMap<string, string> {

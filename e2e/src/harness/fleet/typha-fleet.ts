@@ -1,9 +1,8 @@
 import type { Socket } from "node:net";
 import { type Clock, must } from "@bulrush/base";
-import { createMetrics, HealthAggregator, type Metrics, silentLogger } from "@bulrush/service";
 import type { ServerAddress, TLSMaterial } from "@bulrush/sync-client";
 import { FaultProxy, waitFor } from "@bulrush/testkit";
-import { createTypha, loadTyphaConfig, RANDOM_PORT, type Typha } from "@bulrush/typha";
+import { startTestTypha, type TestTypha } from "@bulrush/typha/testing";
 import { issueSyncTls, SERVER_NAME, typhaTlsEnv } from "../tls.ts";
 import { badPeer, type BadWay } from "./bad-peer.ts";
 import { FleetClient } from "./fleet-client.ts";
@@ -17,9 +16,7 @@ interface Member {
   readonly index: number;
   /** What clients dial, from life to life. */
   readonly gate: FaultProxy;
-  life:
-    | { readonly typha: Typha; readonly health: HealthAggregator; readonly metrics: Metrics; readonly link: StoreLink }
-    | undefined;
+  life: (TestTypha & { readonly link: StoreLink }) | undefined;
 }
 
 export interface TyphaFleetOptions {
@@ -45,7 +42,6 @@ export class TyphaFleet {
   readonly #clientTls: TLSMaterial;
   readonly #members: Member[] = [];
   readonly #badPeers: Socket[] = [];
-  #lives = 0;
 
   constructor(options: TyphaFleetOptions) {
     this.#options = options;
@@ -58,32 +54,16 @@ export class TyphaFleet {
     const { clock, random } = this.#options;
     const member = this.#members[index] ?? { index, gate: await FaultProxy.start(), life: undefined };
     this.#members[index] = member;
-    const health = new HealthAggregator(clock);
-    const metrics = createMetrics();
     const link = await this.#options.store.link();
-    const { values } = loadTyphaConfig({
-      env: {
-        ...typhaTlsEnv(this.#tls.server),
-        TYPHA_SHUTDOWNTIMEOUTSECS: "10",
-        TYPHA_SHUTDOWNCONNECTIONDROPINTERVALMAXSECS: "0.05",
-        ...this.#options.settings,
-      },
-    });
-    const config = { ...values, ServerHost: "127.0.0.1", ServerPort: RANDOM_PORT, AdminPort: 0 };
-    const life = ++this.#lives;
-    const typha = createTypha(config, {
-      clock,
-      random,
-      newEpoch: () => `life-${life}-${Math.floor(random() * 1e9)}`,
-      logger: silentLogger,
-      metrics,
-      health,
-      openDatastore: () => link.open(),
-      serverName: `typha-${index}`,
-    });
-    typha.start();
-    member.gate.targetPort = (await typha.listening).port;
-    member.life = { typha, health, metrics, link };
+    const env = {
+      ...typhaTlsEnv(this.#tls.server),
+      TYPHA_SHUTDOWNTIMEOUTSECS: "10",
+      TYPHA_SHUTDOWNCONNECTIONDROPINTERVALMAXSECS: "0.05",
+      ...this.#options.settings,
+    };
+    const dependencies = { clock, random, openDatastore: () => link.open(), serverName: `typha-${index}` };
+    member.life = { ...(await startTestTypha(dependencies, env)), link };
+    member.gate.targetPort = member.life.port;
   }
 
   /** Ends a Typha as SIGTERM does, or as its clients see a SIGKILL. */

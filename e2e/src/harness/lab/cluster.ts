@@ -126,18 +126,8 @@ export class LabCluster {
    */
   reshape(resources: readonly Resource[], updates: readonly Update[]): LabPlan {
     const plan = planLab(resources, updates);
-    const wanted = new Map(plan.pods.map((pod) => [pod.name, pod]));
-    for (const { plan: old, namespace } of this.network.pods) {
-      if (JSON.stringify(wanted.get(old.name)) === JSON.stringify(old)) continue;
-      this.prober.remove(namespace);
-      this.network.removePod(old.name);
-    }
     for (const host of plan.hosts) if (this.network.host(host.name) === undefined) this.network.addHost(host);
-    for (const pod of plan.pods) {
-      if (this.network.pod(pod.name) !== undefined) continue;
-      const { namespace } = this.network.addPod(pod);
-      for (const { protocol, port } of pod.ports) this.prober.serve(namespace, protocol, port);
-    }
+    reconcilePods(this, plan);
     return plan;
   }
 
@@ -155,5 +145,20 @@ export class LabCluster {
     const parts = [...this.#agents].map(([host, agent]) => `--- agent ${host}\n${agent.logTail()}`);
     if (this.#typha !== undefined) parts.push(`--- typha\n${this.#typha.logTail()}`);
     return parts.join("\n");
+  }
+}
+
+/** Creates, replaces and removes pods and their listeners to match the plan. */
+export function reconcilePods({ network, prober }: Pick<LabCluster, "network" | "prober">, plan: LabPlan): void {
+  const wanted = new Map(plan.pods.map((pod) => [pod.name, pod]));
+  for (const { plan: old, namespace } of network.pods) {
+    if (JSON.stringify(wanted.get(old.name)) === JSON.stringify(old)) continue;
+    prober.remove(namespace);
+    network.removePod(old.name);
+  }
+  for (const pod of plan.pods) {
+    if (network.pod(pod.name) !== undefined) continue;
+    const { namespace } = network.addPod(pod);
+    for (const { protocol, port } of pod.ports) prober.serve(namespace, protocol, port);
   }
 }

@@ -1,11 +1,12 @@
 import assert from "node:assert/strict";
+import { must } from "@bulrush/base";
 import type { Update } from "@bulrush/model";
 import { hashValue } from "@bulrush/proto";
 import { type SyncClient, tlsFromParameters } from "@bulrush/sync-client";
+import { startTestClient } from "@bulrush/sync-client/testing";
 import { waitFor } from "@bulrush/testkit";
 import { clientTlsParameters, type TlsFiles } from "../tls.ts";
 import { contentsOf } from "./contents.ts";
-import { createFelixClient } from "./felix-client.ts";
 
 /** What Typha itself writes into a datastore that nobody has initialised. */
 const TYPHAS_OWN: ReadonlySet<string> = new Set([
@@ -37,26 +38,20 @@ export class Follower {
   #isInSync = false;
 
   constructor(options: FollowerOptions) {
-    const tls = tlsFromParameters(clientTlsParameters(options.tls));
-    this.#client = createFelixClient({
-      servers: [{ host: options.host, port: options.port }],
-      ...(tls === undefined ? {} : { tls }),
-      callbacks: {
-        onUpdates: (updates) => {
-          for (const { path, value } of updates) {
-            if (value === undefined) this.#hashes.delete(path);
-            else this.#hashes.set(path, contentsHash(path, value));
-          }
-        },
-        onStatusUpdated: (status) => {
-          this.#isInSync = status === "in-sync";
-        },
-        onSequence: (sequence) => {
-          this.#client.ack(sequence);
-        },
+    const tls = must(tlsFromParameters(clientTlsParameters(options.tls)), "TLS");
+    const servers = [{ host: options.host, port: options.port }];
+    const client = { servers, tls, hostname: "lab-follower", backoffInitialMs: 50, backoffMaxMs: 250 };
+    this.#client = startTestClient(client, {
+      onUpdates: (updates) => {
+        for (const { path, value } of updates) {
+          if (value === undefined) this.#hashes.delete(path);
+          else this.#hashes.set(path, contentsHash(path, value));
+        }
+      },
+      onStatusUpdated: (status) => {
+        this.#isInSync = status === "in-sync";
       },
     });
-    this.#client.start();
   }
 
   /**

@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { must } from "@bulrush/base";
 import { formatAddress } from "@bulrush/ip";
 import type { Resource } from "@bulrush/model";
+import { type Expected, waitForVerdicts } from "./cells.ts";
 import { LabNetwork } from "./network.ts";
 import type { HostPlan } from "./plan.ts";
 import { type Probe, Prober } from "./prober.ts";
@@ -10,13 +11,6 @@ import { Program } from "../program.ts";
 import { writeManifest } from "./write-manifest.ts";
 import { WORK_DIR } from "./guarded-fixture.ts";
 
-/** A probe and what policy says of it. */
-export interface Expected extends Probe {
-  readonly what: string;
-  readonly connects: boolean;
-}
-
-const WAIT_MS = 240_000;
 /** A packet that is not answered within this is taken for dropped, while it is waited for something else. */
 const PATIENCE = { patienceMs: 2000, silenceMs: 300 } as const;
 
@@ -77,19 +71,10 @@ export class LoneAgent {
     writeManifest(join(this.directory, file), resources);
   }
 
-  /** Waits until every probe ends as it should, all in one run, and then once more: a state that only passes by is none. */
+  /** Waits until the kernel enforces the expected verdicts. Throws if the agent has exited. */
   async reaches(step: string, expected: readonly Expected[]): Promise<void> {
-    const deadlineMs = performance.now() + WAIT_MS;
-    for (let inRow = 0; inRow < 2; ) {
-      if (!this.agent.isRunning) throw new Error(`${this.agent.logTail()}\n${step}: the agent has ended`);
-      const probes = expected.map((probe) => ({ ...probe, expect: probe.connects }));
-      const answers = await this.prober.run(probes);
-      const wrong = expected.filter(({ connects }, i) => answers[i] !== connects);
-      inRow = wrong.length === 0 ? inRow + 1 : 0;
-      if (performance.now() < deadlineMs || wrong.length === 0) continue;
-      const list = wrong.map(({ what, connects }) => `${what} should ${connects ? "" : "not "}connect`);
-      throw new Error(`${this.agent.logTail()}\n${step}: ${list.join("; ")}`);
-    }
+    await waitForVerdicts(step, this.prober, expected, this.agent.whileRunning);
+    this.agent.assertRunning();
   }
 
   /** A probe from one host to a port of another's first address. */

@@ -2,6 +2,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Resource } from "@bulrush/model";
 import { parseAllDocuments } from "yaml";
+import type { Cell } from "../lab/cells.ts";
 import { REPOSITORY } from "../paths.ts";
 
 const FILE = join(REPOSITORY, "e2e/testdata/cluster-network-policies.yaml");
@@ -20,15 +21,6 @@ export interface ClusterPolicyCase {
   readonly denied: readonly string[];
 }
 
-/** Does this flow connect? */
-export interface ClusterPolicyCell {
-  readonly from: string;
-  readonly to: string;
-  readonly protocol: "TCP" | "UDP" | "SCTP";
-  readonly port: number;
-  readonly connects: boolean;
-}
-
 export function loadClusterPolicyCases(): ClusterPolicyCase[] {
   const documents = parseAllDocuments(readFileSync(FILE, "utf8"));
   if (!Array.isArray(documents)) throw new Error(`${FILE} is empty`);
@@ -40,10 +32,10 @@ export function loadClusterPolicyCases(): ClusterPolicyCase[] {
 }
 
 /** Every pod to every other one's ports. @throws Error at a pattern that matches nothing. */
-export function cellsOfCase({ name, denied }: ClusterPolicyCase): ClusterPolicyCell[] {
+export function cellsOfCase({ name, denied }: ClusterPolicyCase): Cell[] {
   const pods = NAMESPACES.flatMap((namespace) => PODS.map((pod) => `${namespace}/${pod}`));
   const patterns = denied.map((text) => ({ text, ...readPattern(text), isUsed: false }));
-  const cells: ClusterPolicyCell[] = [];
+  const cells: Cell[] = [];
   for (const from of pods) {
     for (const to of pods) {
       if (from === to) continue;

@@ -1,6 +1,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Resource } from "@bulrush/model";
+import type { Cell } from "../lab/cells.ts";
 import { REPOSITORY } from "../paths.ts";
 
 /** One change of the cluster, as the case file has it: an object with a single key that names it. */
@@ -30,15 +31,6 @@ export interface OracleCase {
   readonly steps: readonly OracleStep[];
 }
 
-/** One cell of a step's table: does this flow connect? */
-export interface OracleCell {
-  readonly from: string;
-  readonly to: string;
-  readonly protocol: "TCP" | "UDP" | "SCTP";
-  readonly port: number;
-  readonly connects: boolean;
-}
-
 /** The 230 cases with the right answer for every source, target, port and protocol. */
 export function loadOracleCases(): OracleCase[] {
   const file = join(REPOSITORY, "e2e/testdata/netpol-cases.json");
@@ -46,10 +38,10 @@ export function loadOracleCases(): OracleCase[] {
 }
 
 /** The cells of a step, a pod's traffic to itself left out. */
-export function cellsOf(step: OracleStep): OracleCell[] {
-  const cells: OracleCell[] = [];
+export function cellsOf(step: OracleStep): Cell[] {
+  const cells: Cell[] = [];
   for (const [service, rows] of Object.entries(step.combined)) {
-    const [protocol, port] = service.split("/") as [OracleCell["protocol"], string];
+    const [protocol, port] = service.split("/") as [Cell["protocol"], string];
     for (const [from, row] of Object.entries(rows))
       for (const [i, to] of step.order.entries())
         if (from !== to) cells.push({ from, to, protocol, port: Number(port), connects: row[i] === "." });

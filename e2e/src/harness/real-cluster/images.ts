@@ -99,7 +99,7 @@ function builderDirectory(): Promise<string> {
 }
 
 /** The files that `docker build` would send, by path. Read once, so that the hash and the build see the same contents. */
-function readBuildContext(): Map<string, Buffer> {
+export function readBuildContext(): Map<string, Buffer> {
   const ignored = readFileSync(`${DOCKERFILE}.dockerignore`, "utf8").trim().split("\n");
   const files = new Map<string, Buffer>();
   const visit = (directory: string): void => {

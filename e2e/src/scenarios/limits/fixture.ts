@@ -1,3 +1,5 @@
+import { startTestClient } from "@bulrush/sync-client/testing";
+import { startTestTypha } from "@bulrush/typha/testing";
 import pMap from "p-map";
 import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
@@ -11,10 +13,9 @@ import {
 } from "@bulrush/datastore";
 import { CALICO_V3 } from "@bulrush/model";
 import type { StatusView } from "@bulrush/proto/admin";
-import { createMetrics, HealthAggregator, silentLogger } from "@bulrush/service";
-import { createSyncClient, type ServerAddress, type SyncClient } from "@bulrush/sync-client";
-import { ManualClock, testRandom, waitFor } from "@bulrush/testkit";
-import { createTypha, loadTyphaConfig, RANDOM_PORT, type Typha } from "@bulrush/typha";
+import type { ServerAddress, SyncClient } from "@bulrush/sync-client";
+import { ManualClock, waitFor } from "@bulrush/testkit";
+import type { Typha } from "@bulrush/typha";
 import type { KubeObject } from "../../harness/kube/kube-admin.ts";
 import { KubeServer } from "../../harness/kube/kube-server.ts";
 import { FABRIC_ADDRESS } from "../../harness/lab/network.ts";
@@ -79,34 +80,23 @@ export class LimitsWorld {
   /** A new Typha; resolves when its endpoint is ready. */
   async startTypha(settings: Readonly<Record<string, string>>): Promise<void> {
     const name = `typha-${++this.#serial}`;
-    const health = new HealthAggregator(this.clock);
-    const { values } = loadTyphaConfig({
-      env: {
-        TYPHA_CONNECTIONREBALANCINGMODE: "kubernetes",
-        TYPHA_K8SNAMESPACE: NAMESPACE,
-        TYPHA_STALEAFTERSECS: "0",
-        TYPHA_SHUTDOWNTIMEOUTSECS: "60",
-        ...settings,
-      },
-    });
-    const typha = createTypha(
-      { ...values, ServerHost: FABRIC_ADDRESS, ServerPort: RANDOM_PORT, AdminPort: RANDOM_PORT },
-      {
-        clock: this.clock,
-        random: testRandom,
-        newEpoch: () => `${name}-${testRandom()}`,
-        logger: silentLogger,
-        metrics: createMetrics(),
-        health,
-        openDatastore: async () => withoutProbes(await openDatastore(this.#config, { clock: systemClock() })),
-        openWriter: () => openDatastoreWriter(this.#config, { clock: systemClock() }),
-        openServices: async () => this.#counted(await openDatastoreWriter(this.#config, { clock: systemClock() })),
-        serverName: name,
-      },
-    );
-    typha.start();
-    const [{ port }, admin] = await Promise.all([typha.listening, typha.adminListening]);
-    this.#typhas.push({ name, typha, port, adminPort: must(admin, "an admin API").port });
+    const env = {
+      TYPHA_SERVERHOST: FABRIC_ADDRESS,
+      TYPHA_CONNECTIONREBALANCINGMODE: "kubernetes",
+      TYPHA_K8SNAMESPACE: NAMESPACE,
+      TYPHA_STALEAFTERSECS: "0",
+      TYPHA_SHUTDOWNTIMEOUTSECS: "60",
+      ...settings,
+    };
+    const dependencies = {
+      clock: this.clock,
+      openDatastore: async () => withoutProbes(await openDatastore(this.#config, { clock: systemClock() })),
+      openWriter: () => openDatastoreWriter(this.#config, { clock: systemClock() }),
+      openServices: async () => this.#counted(await openDatastoreWriter(this.#config, { clock: systemClock() })),
+      serverName: name,
+    };
+    const { typha, health, port, adminPort } = await startTestTypha(dependencies, env);
+    this.#typhas.push({ name, typha, port, adminPort });
     await this.until(`${name} is ready`, () => health.summary().ready);
     await this.#kube.admin.create(sliceOf(name, port, true));
     this.#servers = [...this.#servers, { host: FABRIC_ADDRESS, port }];
@@ -138,21 +128,8 @@ export class LimitsWorld {
 
   addClients(count: number): void {
     for (let i = 0; i < count; i++) {
-      const client = createSyncClient({
-        servers: () => Promise.resolve(this.#servers),
-        hostname: `host-${this.#clients.length}`,
-        info: "limits",
-        syncer: "felix",
-        clock: this.clock,
-        random: testRandom,
-        callbacks: {
-          onUpdates: () => undefined,
-          onStatusUpdated: () => undefined,
-          onSequence: (sequence) => client.ack(sequence),
-        },
-      });
-      this.#clients.push(client);
-      client.start();
+      const servers = () => Promise.resolve(this.#servers);
+      this.#clients.push(startTestClient({ servers, hostname: `host-${this.#clients.length}`, clock: this.clock }));
     }
   }
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
+import { runCli } from "@bulrush/ctl/testing";
 import { LabNetwork } from "../../harness/lab/network.ts";
-import { runCtl } from "../../harness/run-ctl.ts";
 import { LimitsWorld } from "./fixture.ts";
 import type { Scenario, ScenarioFigures, ScenarioOptions } from "../scenario.ts";
 
@@ -74,7 +74,7 @@ async function run({ quick, progress }: ScenarioOptions): Promise<ScenarioFigure
 /** What each Typha works out is what `bulrushctl limits` says for the same numbers. */
 async function checkLimit(world: LimitsWorld): Promise<void> {
   const numbers = ["--nodes", world.nodes, "--typhas", world.typhas, "--lower", LOWER, "--upper", UPPER];
-  const { code, out, err } = await runCtl(["limits", ...numbers.map(String), "-o", "json"], {});
+  const { code, out, err } = await runCli(["limits", ...numbers.map(String), "-o", "json"]);
   assert.equal(code, 0, err);
   const { limit, reason } = JSON.parse(out) as { readonly limit: number; readonly reason: string };
   for (const { name, balance } of await world.statuses())

@@ -1,6 +1,5 @@
 import { seededRandom } from "@bulrush/base";
 import type { SyncClient } from "@bulrush/sync-client";
-import { startAckingClient } from "./acking-client.ts";
 import { ClusterWorld } from "../../harness/cluster/cluster-fixture.ts";
 import { SoakChurn } from "./churn.ts";
 import { soakSample, soakTable, type SoakRow } from "./sample.ts";
@@ -51,7 +50,7 @@ export const soak: Scenario = {
       const base = spread(new OracleWorld().resources());
       const churn = new SoakChurn(random, NODES);
       const dial = async (): Promise<void> => {
-        clients.push(await startAckingClient(world, `soak-${dials++}`, "soak"));
+        clients.push(world.startClient(`soak-${dials++}`));
       };
       /** At rest with the base: waits until it looks like the first time. */
       const rest = async (label: string): Promise<void> => {

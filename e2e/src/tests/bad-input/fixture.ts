@@ -3,7 +3,7 @@ import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import type { Resource } from "@bulrush/model";
 import { waitFor } from "@bulrush/testkit";
-import type { ClientView, StatusView } from "@bulrush/typha";
+import type { ClientView, StatusView } from "@bulrush/proto/admin";
 import { fetchClients, fetchMetric, fetchStatus } from "../../harness/endpoints.ts";
 import { ADMIN_PORT } from "../../harness/lab/cluster.ts";
 import type { LabPod } from "../../harness/lab/network.ts";

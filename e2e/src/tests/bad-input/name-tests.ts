@@ -3,7 +3,7 @@ import { connect } from "node:net";
 import { test } from "node:test";
 import { parseAddress } from "@bulrush/ip";
 import { FaultProxy, waitFor } from "@bulrush/testkit";
-import type { ClientView } from "@bulrush/typha";
+import type { ClientView } from "@bulrush/proto/admin";
 import { SYNC_PORT } from "../../harness/lab/cluster.ts";
 import { FABRIC_ADDRESS } from "../../harness/lab/network.ts";
 import { PROMPTLY, type World } from "./fixture.ts";

@@ -3,10 +3,9 @@ import { join } from "node:path";
 import { systemClock } from "@bulrush/base";
 import { buildConsole } from "@bulrush/console";
 import { openDatastore } from "@bulrush/datastore";
-import { createMetrics, HealthAggregator, silentLogger } from "@bulrush/service";
-import { createSyncClient } from "@bulrush/sync-client";
-import { tempDirectory, testRandom } from "@bulrush/testkit";
-import { createTypha, loadTyphaConfig, RANDOM_PORT } from "@bulrush/typha";
+import { startTestClient } from "@bulrush/sync-client/testing";
+import { tempDirectory } from "@bulrush/testkit";
+import { startTestTypha } from "@bulrush/typha/testing";
 import { REPOSITORY } from "../../harness/paths.ts";
 
 const SAMPLE = join(REPOSITORY, "e2e/demo");
@@ -27,47 +26,14 @@ export async function startConsoleWorld(clients: number): Promise<ConsoleWorld> 
   const site = join(workDir, "site");
   await buildConsole(site);
   const clock = systemClock({ keepAlive: true });
-  const { values } = loadTyphaConfig({ env: { TYPHA_SHUTDOWNTIMEOUTSECS: "0.1", TYPHA_CONSOLEDIR: site } });
-  const health = new HealthAggregator(clock);
-  const typha = createTypha(
-    { ...values, ServerHost: "127.0.0.1", ServerPort: RANDOM_PORT, AdminPort: RANDOM_PORT },
-    {
-      clock,
-      random: testRandom,
-      newEpoch: () => crypto.randomUUID(),
-      logger: silentLogger,
-      metrics: createMetrics(),
-      health,
-      openDatastore: () =>
-        openDatastore(
-          { type: "file", directory, debounceMs: 1, rescanIntervalMs: 1000 },
-          { clock, logger: silentLogger },
-        ),
-      serverName: "typha-1",
-    },
+  const open = () => openDatastore({ type: "file", directory, debounceMs: 1, rescanIntervalMs: 1000 }, { clock });
+  const { typha, port, adminPort } = await startTestTypha({ openDatastore: open }, { TYPHA_CONSOLEDIR: site });
+  const servers = [{ host: "127.0.0.1", port }];
+  const syncClients = Array.from({ length: clients }, (_, i) =>
+    startTestClient({ servers, hostname: `node-${String(i + 1).padStart(4, "0")}`, info: "bulrush-agent 0.1.0" }),
   );
-  typha.start();
-  const { port } = await typha.listening;
-  const admin = await typha.adminListening;
-  const syncClients = Array.from({ length: clients }, (_, i) => {
-    const client = createSyncClient({
-      servers: [{ host: "127.0.0.1", port }],
-      hostname: `node-${String(i + 1).padStart(4, "0")}`,
-      info: "bulrush-agent 0.1.0",
-      syncer: "felix",
-      clock,
-      random: testRandom,
-      callbacks: {
-        onUpdates: () => {},
-        onStatusUpdated: () => {},
-        onSequence: (sequence) => client.ack(sequence),
-      },
-    });
-    client.start();
-    return client;
-  });
   return {
-    url: `http://localhost:${admin?.port ?? 0}/`,
+    url: `http://localhost:${adminPort}/`,
     directory,
     async stop() {
       await Promise.all(syncClients.map((client) => client.stop()));

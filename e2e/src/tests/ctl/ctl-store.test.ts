@@ -3,12 +3,12 @@ import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
+import { runCli } from "@bulrush/ctl/testing";
 import { CALICO_V3, type Resource } from "@bulrush/model";
 import { tempDirectory } from "@bulrush/testkit";
 import { skipWithoutKube } from "../../harness/kube/binaries.ts";
 import { EtcdServer } from "../../harness/kube/etcd-server.ts";
 import { KubeServer } from "../../harness/kube/kube-server.ts";
-import { runCtl } from "../../harness/run-ctl.ts";
 import { CRDS } from "../../harness/paths.ts";
 
 interface Store {
@@ -96,7 +96,7 @@ function items(out: string): readonly Resource[] {
 /** What is in a store of the things above, without what it counts. */
 async function contents(env: Store["env"]): Promise<readonly unknown[]> {
   const kinds = "tiers,networkpolicies,globalnetworksets,ippools,ipamblocks,blockaffinities,ipamhandles,ipamconfigs";
-  const { code, out, err } = await runCtl(["get", kinds, "-A", "--export", "-o", "json"], env);
+  const { code, out, err } = await runCli(["get", kinds, "-A", "--export", "-o", "json"], "", env);
   assert.equal(code, 0, err);
   return items(out)
     .filter(({ kind, metadata }) => kind !== "Tier" || metadata.name === "t")
@@ -108,7 +108,7 @@ async function contents(env: Store["env"]): Promise<readonly unknown[]> {
 }
 
 async function isReady(env: Store["env"]): Promise<unknown> {
-  const { out } = await runCtl(["get", "clusterinformation", "default", "-o", "json"], env);
+  const { out } = await runCli(["get", "clusterinformation", "default", "-o", "json"], "", env);
   return (JSON.parse(out) as { spec: { datastoreReady?: boolean } }).spec.datastoreReady;
 }
 
@@ -132,7 +132,7 @@ for (const title of ["directory", "etcd", "kubernetes"] as const) {
     before(async () => {
       store = await storeOf(title);
     });
-    const run = (args: readonly string[], input = "") => runCtl(args, store.env, input);
+    const run = (args: readonly string[], input = "") => runCli(args, input, store.env);
 
     test("initialises it, once", async () => {
       const first = await run(["initialise", "--cluster-type", "lab"]);
@@ -209,12 +209,12 @@ describe("bulrushctl migrate", { skip: skipWithoutKube() }, () => {
     const from = await directory();
     const back = await directory();
     stores.push(from, back);
-    assert.equal((await runCtl(["apply", "-f", "-"], from.env, manifest(...ALL, ...ADDRESSES))).code, 0);
+    assert.equal((await runCli(["apply", "-f", "-"], manifest(...ALL, ...ADDRESSES), from.env)).code, 0);
     const before = await contents(from.env);
     const env = { ...kube.env, ...inEtcd.env };
     let previous = from;
     for (const next of [inEtcd, kube, back]) {
-      const { code, err } = await runCtl(["migrate", "--from", previous.name, "--to", next.name], env);
+      const { code, err } = await runCli(["migrate", "--from", previous.name, "--to", next.name], "", env);
       assert.equal(code, 0, err);
       assert.deepEqual([await isReady(previous.env), await isReady(next.env)], [false, true], next.name);
       previous = next;
@@ -234,7 +234,7 @@ describe("bulrushctl migrate", { skip: skipWithoutKube() }, () => {
   test("refuses a target that holds something, and says what", async () => {
     const from = await directory();
     stores.push(from);
-    const { code, err } = await runCtl(["migrate", "--from", from.name, "--to", "kubernetes"], kube.env);
+    const { code, err } = await runCli(["migrate", "--from", from.name, "--to", "kubernetes"], "", kube.env);
     assert.equal(code, 1);
     assert.match(
       err,
@@ -246,8 +246,8 @@ describe("bulrushctl migrate", { skip: skipWithoutKube() }, () => {
     const from = await directory();
     stores.push(from);
     const elsewhere = { ...POLICY, metadata: { name: "t.x", namespace: "nowhere" } };
-    assert.equal((await runCtl(["apply", "-f", "-"], from.env, manifest(tier(1), elsewhere))).code, 0);
-    const { code, err } = await runCtl(["migrate", "--from", from.name, "--to", "kubernetes", "--merge"], kube.env);
+    assert.equal((await runCli(["apply", "-f", "-"], manifest(tier(1), elsewhere), from.env)).code, 0);
+    const { code, err } = await runCli(["migrate", "--from", from.name, "--to", "kubernetes", "--merge"], "", kube.env);
     assert.equal(code, 1);
     assert.match(err, /kubernetes has no namespace nowhere: create it first; nothing was written/);
   });

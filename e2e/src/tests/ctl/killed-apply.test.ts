@@ -6,10 +6,10 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, watch, writeFileSync 
 import { join } from "node:path";
 import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
+import { runCli } from "@bulrush/ctl/testing";
 import { loadManifests } from "@bulrush/datastore/manifests";
 import { CALICO_V3 } from "@bulrush/model";
 import { tempDirectory } from "@bulrush/testkit";
-import { runCtl } from "../../harness/run-ctl.ts";
 import { REPOSITORY } from "../../harness/paths.ts";
 
 const PROGRAM = join(REPOSITORY, "packages/ctl/bin/bulrushctl.ts");
@@ -95,7 +95,7 @@ for (const files of [0, 1, 300]) {
     }
     assert.ok(resources.length >= files + 2, `${resources.length} resources`);
 
-    const again = await runCtl(["apply", "-f", input], env);
+    const again = await runCli(["apply", "-f", input], "", env);
     assert.deepEqual([again.code, again.err], [0, ""]);
     const after = await loadManifests(directory);
     const names = after.resources.map(({ resource }) => resource.metadata.name).sort();

@@ -2,11 +2,11 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
+import { runCli } from "@bulrush/ctl/testing";
 import { CALICO_CRD_V1, CALICO_V3 } from "@bulrush/model";
 import { skipWithoutKube } from "../../harness/kube/binaries.ts";
 import { EtcdServer } from "../../harness/kube/etcd-server.ts";
 import { KubeServer } from "../../harness/kube/kube-server.ts";
-import { runCtl } from "../../harness/run-ctl.ts";
 import { CRDS } from "../../harness/paths.ts";
 
 const IPAM = "/calico/ipam/v2";
@@ -79,7 +79,7 @@ describe("bulrushctl migrate with the kinds of address management", { skip: skip
       const env = { KUBECONFIG: kube.kubeconfig, CALICO_API_GROUP: apiVersion };
       const migrate = async (source: string, target: string, etcd: EtcdServer): Promise<void> => {
         const args = ["migrate", "--from", source, "--to", target, "-o", "json"];
-        const { code, err, out } = await runCtl(args, { ...env, ETCD_ENDPOINTS: etcd.endpoint });
+        const { code, err, out } = await runCli(args, "", { ...env, ETCD_ENDPOINTS: etcd.endpoint });
         assert.equal(code, 0, err);
         assert.deepEqual((JSON.parse(out) as { different: unknown }).different, []);
       };

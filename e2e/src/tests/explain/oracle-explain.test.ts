@@ -1,11 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { convertResources } from "@bulrush/convert";
+import type { Cell } from "../../harness/lab/cells.ts";
 import { Judge } from "../../harness/lab/verdicts.ts";
-import { cellsOf, loadOracleCases, type OracleCell } from "../../harness/oracles/network-policy-cases.ts";
+import { cellsOf, loadOracleCases } from "../../harness/oracles/network-policy-cases.ts";
 import { OracleWorld } from "../../harness/oracles/network-policy-fixture.ts";
 
-function wrongCells(judge: Judge, cells: readonly OracleCell[]): string[] {
+function wrongCells(judge: Judge, cells: readonly Cell[]): string[] {
   return cells.flatMap((cell) => {
     const { from, to, protocol, port } = cell;
     const answer = judge.explain({ source: { workload: from }, destination: { workload: to }, protocol, port });

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
 import { systemClock } from "@bulrush/base";
+import { runCli } from "@bulrush/ctl/testing";
 import type { StatusView } from "@bulrush/proto/admin";
 import { createSyncClient, tlsFromParameters } from "@bulrush/sync-client";
 import { freePorts, tempDirectory, testRandom, waitFor } from "@bulrush/testkit";
@@ -12,7 +13,6 @@ import { labTests } from "../../harness/lab/lab-test.ts";
 import { FABRIC_ADDRESS, LabNetwork } from "../../harness/lab/network.ts";
 import { CRDS } from "../../harness/paths.ts";
 import { Program } from "../../harness/program.ts";
-import { runCtl } from "../../harness/run-ctl.ts";
 import { agentTlsEnv, issueSyncTls, typhaTlsEnv } from "../../harness/tls.ts";
 
 const SERVICE = { namespace: "calico-system", name: "my-typha", port: "sync" };
@@ -113,12 +113,13 @@ function define(): void {
         },
         first.whileRunning,
       );
-      const limits = await runCtl(["limits", "--admin", `http://127.0.0.1:${one.admin}`, "-o", "json"], {});
+      const limits = await runCli(["limits", "--admin", `http://127.0.0.1:${one.admin}`, "-o", "json"]);
       assert.equal((JSON.parse(limits.out) as { readonly limit: number }).limit, 16, limits.err);
-      const check = await runCtl(["tls-check", "--addr", `${FABRIC_ADDRESS}:${one.sync}`], { ...felix, ...typha });
+      const check = await runCli(["tls-check", "--addr", `${FABRIC_ADDRESS}:${one.sync}`], "", { ...felix, ...typha });
       assert.equal(check.code, 0, `${check.out}${check.err}`);
-      const watched = await runCtl(
+      const watched = await runCli(
         ["watch", "--syncer", "bgp", "--once", "--addr", `${FABRIC_ADDRESS}:${one.sync}`],
+        "",
         felix,
       );
       assert.match(watched.out, /nodes\/n1.*\{"type":"status","status":"in-sync"\}\n$/s);

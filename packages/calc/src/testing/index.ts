@@ -1,6 +1,5 @@
 export { type Contents, type View, entriesOf } from "./brute-force/contents.ts";
 export { Coverage, POLICY_COVERAGE } from "./brute-force/coverage.ts";
-export { type Dice, dice } from "./brute-force/dice.ts";
 export { mustCidr } from "./brute-force/items.ts";
 export { hasType, orderedTiers, policiesFor } from "./brute-force/policies.ts";
 export { V4, V6 } from "./brute-force/random-endpoint.ts";

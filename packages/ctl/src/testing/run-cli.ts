@@ -1,6 +1,6 @@
-import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { Readable, Writable } from "node:stream";
+import { execa } from "execa";
 import { streamOutput } from "../cli/stream-output.ts";
 import { main } from "../main.ts";
 
@@ -37,21 +37,17 @@ export async function runCli(
 }
 
 /** Runs the program as a user does. */
-export function spawnCli(
+export async function spawnCli(
   argv: readonly string[],
   input = "",
   env: Readonly<Record<string, string>> = {},
 ): Promise<CliResult> {
-  return new Promise((resolve) => {
-    const child = execFile(
-      process.execPath,
-      ["--conditions=bulrush-source", BIN, ...argv],
-      { env: { PATH: process.env["PATH"], NO_COLOR: "1", ...env }, maxBuffer: 64 * 1024 * 1024 },
-      (error, out, err) =>
-        resolve({ code: error === null ? 0 : typeof error.code === "number" ? error.code : -1, out, err }),
-    );
-    // The program may end before it has read all.
-    child.stdin?.on("error", () => {});
-    child.stdin?.end(input);
-  });
+  const run = execa({ input, extendEnv: false, stripFinalNewline: false, reject: false });
+  const options = { env: { PATH: process.env["PATH"], NO_COLOR: "1", ...env } };
+  const {
+    exitCode = -1,
+    stdout,
+    stderr,
+  } = await run(options)`${process.execPath} --conditions=bulrush-source ${BIN} ${argv}`;
+  return { code: exitCode, out: stdout, err: stderr };
 }

@@ -3,10 +3,10 @@ import { join } from "node:path";
 import type { TestContext } from "node:test";
 import { systemClock } from "@bulrush/base";
 import { openDatastore } from "@bulrush/datastore";
-import { createMetrics, HealthAggregator, silentLogger } from "@bulrush/service";
-import { createSyncClient, type SyncClient } from "@bulrush/sync-client";
-import { tempDirectory, testRandom } from "@bulrush/testkit";
-import { createTypha, loadTyphaConfig, RANDOM_PORT } from "@bulrush/typha";
+import type { SyncClient } from "@bulrush/sync-client";
+import { startTestClient } from "@bulrush/sync-client/testing";
+import { tempDirectory } from "@bulrush/testkit";
+import { startTestTypha } from "@bulrush/typha/testing";
 
 /** For tests: a Typha in this process, on a directory, without TLS. */
 export interface RunningTypha {
@@ -29,50 +29,22 @@ export async function runTypha(
   const write = (name: string, text: string): void => writeFileSync(join(directory, name), text);
   for (const [name, text] of Object.entries(files)) write(name, text);
   const clock = systemClock({ keepAlive: true });
-  const { values } = loadTyphaConfig({ env: { TYPHA_SHUTDOWNTIMEOUTSECS: "0.1", ...env } });
-  const config = { ...values, ServerHost: "127.0.0.1", ServerPort: RANDOM_PORT, AdminPort: RANDOM_PORT };
-  const typha = createTypha(config, {
-    clock,
-    random: testRandom,
-    newEpoch: () => "epoch",
-    logger: silentLogger,
-    metrics: createMetrics(),
-    health: new HealthAggregator(clock),
-    openDatastore: () =>
-      openDatastore({ type: "file", directory, debounceMs: 1, rescanIntervalMs: 50 }, { clock, logger: silentLogger }),
-    serverName: "typha-1",
-  });
+  const open = () => openDatastore({ type: "file", directory, debounceMs: 1, rescanIntervalMs: 50 }, { clock });
+  const { typha, port, adminPort } = await startTestTypha({ openDatastore: open, newEpoch: () => "epoch" }, env);
   const stops: (() => Promise<void>)[] = [];
   t.after(async () => {
     for (const stop of stops) await stop();
     await typha.stop();
   });
-  typha.start();
-  const { port } = await typha.listening;
-  const admin = await typha.adminListening;
   return {
     directory,
     addr: `127.0.0.1:${port}`,
-    admin: `http://localhost:${admin?.port ?? 0}`,
+    admin: `http://localhost:${adminPort}`,
     write,
     join(hostname, isDeaf = false) {
-      const client = createSyncClient({
-        servers: [{ host: "127.0.0.1", port }],
-        hostname,
-        info: "agent/1",
-        syncer: "felix",
-        clock,
-        random: testRandom,
-        callbacks: {
-          onUpdates: () => {},
-          onStatusUpdated: () => {},
-          onSequence: (sequence) => {
-            if (!isDeaf) client.ack(sequence);
-          },
-        },
-      });
+      const servers = [{ host: "127.0.0.1", port }];
+      const client = startTestClient({ servers, hostname, info: "agent/1" }, isDeaf ? { onSequence() {} } : {});
       stops.push(() => client.stop());
-      client.start();
       return client;
     },
   };

@@ -1,81 +1,35 @@
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
-import { writeFileSync } from "node:fs";
 import { createServer, type TLSSocket } from "node:tls";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
-import { before, test } from "node:test";
+import { test } from "node:test";
 import { readFileSync } from "node:fs";
 import type { TLSFinding } from "@bulrush/sync-client";
-import { tempDirectory } from "@bulrush/testkit";
+import { CertificateAuthority } from "@bulrush/testkit";
 import { runCli } from "../testing/run-cli.ts";
 
-const CURVE = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes"];
+const ours = new CertificateAuthority("ours");
+const IDENTITIES = {
+  typha: ours.issue({ commonName: "typha-server" }),
+  felix: ours.issue({ commonName: "typha-client" }),
+  old: ours.issue({ commonName: "typha-client", isExpired: true }),
+  stranger: new CertificateAuthority("theirs").issue({ commonName: "typha-client" }),
+};
 
-let folder: string;
-before(() => {
-  folder = tempDirectory();
-  for (const ca of ["ours", "theirs"])
-    openssl(
-      "req",
-      "-x509",
-      ...CURVE,
-      "-days",
-      "2",
-      "-subj",
-      `/CN=${ca}`,
-      "-keyout",
-      at(`${ca}.key`),
-      "-out",
-      at(`${ca}.pem`),
-    );
-  issue("ours", "typha", "typha-server", 1);
-  issue("ours", "felix", "typha-client", 1);
-  issue("ours", "old", "typha-client", -1);
-  issue("theirs", "stranger", "typha-client", 1);
-});
-
-function openssl(...argv: readonly string[]): void {
-  execFileSync("openssl", argv, { stdio: "pipe" });
-}
-
-function at(name: string): string {
-  return join(folder, name);
-}
-
-function issue(ca: string, name: string, commonName: string, days: number): void {
-  openssl("req", ...CURVE, "-subj", `/CN=${commonName}`, "-keyout", at(`${name}.key`), "-out", at(`${name}.csr`));
-  writeFileSync(at("ext"), "basicConstraints=CA:FALSE\n");
-  const issuer = ["-CA", at(`${ca}.pem`), "-CAkey", at(`${ca}.key`), "-set_serial", "7"];
-  openssl(
-    "x509",
-    "-req",
-    "-in",
-    at(`${name}.csr`),
-    ...issuer,
-    "-days",
-    String(days),
-    "-extfile",
-    at("ext"),
-    "-out",
-    at(`${name}.pem`),
-  );
-}
-
-function felix(pair: string, cn = "typha-server"): Record<string, string> {
+function felix(pair: keyof typeof IDENTITIES, cn = "typha-server"): Record<string, string> {
   return {
-    FELIX_TYPHACAFILE: at("ours.pem"),
-    FELIX_TYPHACERTFILE: at(`${pair}.pem`),
-    FELIX_TYPHAKEYFILE: at(`${pair}.key`),
+    FELIX_TYPHACAFILE: ours.caFile,
+    FELIX_TYPHACERTFILE: IDENTITIES[pair].certFile,
+    FELIX_TYPHAKEYFILE: IDENTITIES[pair].keyFile,
     FELIX_TYPHACN: cn,
   };
 }
 
 function typha(cn = "typha-client"): Record<string, string> {
   return {
-    TYPHA_CAFILE: at("ours.pem"),
-    TYPHA_SERVERCERTFILE: at("typha.pem"),
-    TYPHA_SERVERKEYFILE: at("typha.key"),
+    TYPHA_CAFILE: ours.caFile,
+    TYPHA_SERVERCERTFILE: IDENTITIES.typha.certFile,
+    TYPHA_SERVERKEYFILE: IDENTITIES.typha.keyFile,
     TYPHA_CLIENTCN: cn,
   };
 }
@@ -85,13 +39,13 @@ const rows: readonly [title: string, env: () => Record<string, string>, want: re
   [
     "a client certificate that has expired",
     () => ({ ...felix("old"), ...typha() }),
-    [/^WRONG client: certificate is in its dates: CN=typha-client: expired at 20\d\d-/],
+    [/^WRONG client: certificate is in its dates: O=bulrush, CN=typha-client: expired at 20\d\d-/],
   ],
   [
     "a client certificate of another CA",
     () => ({ ...felix("stranger"), ...typha() }),
     [
-      /^WRONG client: certificate chains to the CA: CN=typha-client was issued by CN=theirs, which is not among: CN=ours/,
+      /^WRONG client: certificate chains to the CA: O=bulrush, CN=typha-client was issued by CN=theirs, which is not among: CN=ours/,
       /^WRONG client: certificate chains to Typha's CA: /,
     ],
   ],
@@ -111,7 +65,7 @@ const rows: readonly [title: string, env: () => Record<string, string>, want: re
   ],
   [
     "a file that is not there",
-    () => ({ ...felix("felix"), FELIX_TYPHAKEYFILE: at("none.key") }),
+    () => ({ ...felix("felix"), FELIX_TYPHAKEYFILE: join(ours.directory, "none.key") }),
     [/^WRONG client: key can be read: .*none\.key: ENOENT/],
   ],
 ];
@@ -126,7 +80,7 @@ for (const [title, env, want] of rows) {
 }
 
 test("tls-check dials, and says what is wrong with the server that answers", async (t) => {
-  const options = { key: readFileSync(at("stranger.key")), cert: readFileSync(at("stranger.pem")) };
+  const options = { key: readFileSync(IDENTITIES.stranger.keyFile), cert: readFileSync(IDENTITIES.stranger.certFile) };
   const sockets: TLSSocket[] = [];
   const server = createServer(options, (socket) => {
     socket.on("error", () => {});

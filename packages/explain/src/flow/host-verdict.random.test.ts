@@ -3,16 +3,7 @@ import { test } from "node:test";
 import { inspect } from "node:util";
 import { seededRandom } from "@bulrush/base";
 import { DEFAULT_CALC_CONFIG } from "@bulrush/calc";
-import {
-  type KV,
-  Rig,
-  entriesOf,
-  type View,
-  type Dice,
-  dice,
-  PORT_NUMBERS,
-  randomContents,
-} from "@bulrush/calc/testing";
+import { type KV, Rig, entriesOf, type View, PORT_NUMBERS, randomContents } from "@bulrush/calc/testing";
 import { parseAddress } from "@bulrush/ip";
 import {
   formatKey,
@@ -24,6 +15,7 @@ import {
   type WorkloadEndpointKey,
 } from "@bulrush/model";
 import type { WorkloadEndpointID } from "@bulrush/proto";
+import { Choices } from "@bulrush/testkit";
 import { explainFlow } from "./explain-flow.ts";
 import type { Flow, FlowEnd } from "./flow.ts";
 import type { Packet } from "../testing/packet.ts";
@@ -96,7 +88,7 @@ interface HostFlow {
 
 /** A flow between the host, or a workload on it, and an address that is nobody's. */
 function randomHostFlow(
-  d: Dice,
+  d: Choices,
   [key, value]: readonly [HostEndpointKey, HostEndpoint],
   workloads: readonly (readonly [WorkloadEndpointKey, WorkloadEndpoint])[],
 ): HostFlow | undefined {
@@ -138,7 +130,7 @@ function idOf({ hostname, orchestrator, workload, endpoint }: WorkloadEndpointKe
 }
 
 /** Policies of one of these kinds are few among random ones, and those that decide fewer. */
-function ofOneKind(d: Dice, { key, value }: KV): KV {
+function ofOneKind(d: Choices, { key, value }: KV): KV {
   const { untracked: _, pre_dnat: __, ...rest } = value as Policy;
   const rules = [{ action: d.pick(["allow", "deny"] as const), ...(d.chance(0.3) && { protocol: "tcp" }) }];
   const lists = d.chance(0.5) ? { inbound_rules: rules, outbound_rules: rules } : {};
@@ -155,7 +147,7 @@ test("explainFlow() says of host endpoints what reading all policies says", (t) 
   const counts = new Map<string, number>();
   for (let seed = SEED; seed < SEED + CLUSTERS; seed++) {
     const random = seededRandom(seed);
-    const d = dice(random);
+    const d = new Choices(random);
     const kvs = randomContents(d).map((kv) => (kv.key.type === "Policy" && d.chance(0.6) ? ofOneKind(d, kv) : kv));
     const contents = new Map(kvs.map((kv) => [formatKey(kv.key), kv]));
     const view: View = { contents, hostname: "*", config: DEFAULT_CALC_CONFIG };

@@ -9,12 +9,12 @@ import {
   type View,
   Coverage,
   POLICY_COVERAGE,
-  dice,
   randomContents,
   type Sequence,
   shrink,
 } from "@bulrush/calc/testing";
 import { formatKey } from "@bulrush/model";
+import { Choices } from "@bulrush/testkit";
 import { explainFlow } from "./explain-flow.ts";
 import type { SideVerdict } from "./flow.ts";
 import { randomFlow, type RandomFlow } from "../testing/random-flow.ts";
@@ -70,12 +70,12 @@ test("explainFlow() says of any flow what reading all policies says", (t) => {
   const verdicts = { allow: 0, deny: 0 };
   for (let seed = SEED; seed < SEED + CLUSTERS; seed++) {
     const random = seededRandom(seed);
-    const kvs = randomContents(dice(random));
+    const kvs = randomContents(new Choices(random));
     const view = viewOf(kvs);
     const rig = graphOf(kvs);
     coverage.addContents(view.contents);
     for (let i = 0; i < FLOWS; i++) {
-      const flow = randomFlow(dice(random), view.contents);
+      const flow = randomFlow(new Choices(random), view.contents);
       if (flow === undefined) continue;
       const problem = problemOf(rig, view, flow, (verdict, side) => {
         if (side === undefined) verdicts[verdict]++;

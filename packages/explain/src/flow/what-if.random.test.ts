@@ -2,8 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { inspect } from "node:util";
 import { seededRandom } from "@bulrush/base";
-import { dice, randomContents, type KV, update } from "@bulrush/calc/testing";
+import { randomContents, type KV, update } from "@bulrush/calc/testing";
 import { formatKey, type Policy, type PolicyKey } from "@bulrush/model";
+import { Choices } from "@bulrush/testkit";
 import { randomFlow } from "../testing/random-flow.ts";
 import { Explainer } from "./explainer.ts";
 import type { Outcome, SideVerdict } from "./flow.ts";
@@ -62,7 +63,7 @@ function explainerOf(kvs: ReadonlyMap<string, KV>): Explainer {
 test("Explainer says of staged policies what happens when they are enforced, and of next what happens without", (t) => {
   const seen = { staged: 0, changed: 0, next: 0 };
   for (let seed = SEED; seed < SEED + CLUSTERS; seed++) {
-    const d = dice(seededRandom(seed));
+    const d = new Choices(seededRandom(seed));
     const kvs = new Map(
       randomContents(d)
         .map(named)

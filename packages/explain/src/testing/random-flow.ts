@@ -1,6 +1,7 @@
-import { type Contents, entriesOf, type Dice, V4, V6, PORT_NUMBERS } from "@bulrush/calc/testing";
+import { type Contents, entriesOf, V4, V6, PORT_NUMBERS } from "@bulrush/calc/testing";
 import { formatAddress, parseAddress } from "@bulrush/ip";
 import { PROTOCOL_NUMBERS, type WorkloadEndpoint, type WorkloadEndpointKey } from "@bulrush/model";
+import type { Choices } from "@bulrush/testkit";
 import type { Flow, FlowEnd } from "../flow/flow.ts";
 import type { Packet } from "./packet.ts";
 
@@ -21,7 +22,7 @@ interface End {
 }
 
 /** A flow between two workloads, or a workload and any address; undefined where the ends have no family in common. */
-export function randomFlow(d: Dice, contents: Contents): RandomFlow | undefined {
+export function randomFlow(d: Choices, contents: Contents): RandomFlow | undefined {
   const workloads = entriesOf(contents, "WorkloadEndpoint");
   if (workloads.length === 0) return undefined;
   const one = workloadEnd(d.pick(workloads));
@@ -60,7 +61,7 @@ export function randomFlow(d: Dice, contents: Contents): RandomFlow | undefined 
 }
 
 function randomProtocol(
-  d: Dice,
+  d: Choices,
   ipVersion: 4 | 6,
 ): Pick<Flow, "protocol" | "port" | "sourcePort" | "icmp"> & {
   readonly protocol: string | number;
@@ -88,7 +89,7 @@ function workloadEnd([key, value]: readonly [WorkloadEndpointKey, WorkloadEndpoi
 }
 
 /** An address that nobody has, or one workload; of more, it could not be said who is meant. */
-function addressEnd(d: Dice, workloads: readonly (readonly [WorkloadEndpointKey, WorkloadEndpoint])[]): End {
+function addressEnd(d: Choices, workloads: readonly (readonly [WorkloadEndpointKey, WorkloadEndpoint])[]): End {
   const text = d.pick([...V4, ...V6, "192.168.0.1", "8.8.8.8", "2001:db8::1"]);
   const owners = workloads.filter(([, { ipv4_nets, ipv6_nets }]) =>
     [...ipv4_nets, ...ipv6_nets].some((net) => net.split("/")[0] === text),

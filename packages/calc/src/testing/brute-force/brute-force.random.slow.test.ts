@@ -3,8 +3,8 @@ import { test } from "node:test";
 import { inspect } from "node:util";
 import { seededRandom } from "@bulrush/base";
 import { formatKey, sameValue, validateV1, type Value } from "@bulrush/model";
+import { Choices } from "@bulrush/testkit";
 import { Coverage, FULL_COVERAGE } from "./coverage.ts";
-import { dice } from "./dice.ts";
 import { runSequence } from "./run-sequence.ts";
 import { randomSequence, type Sequence } from "./sequence.ts";
 import { setId } from "./sets.ts";
@@ -33,7 +33,7 @@ test("the sets of the model have the ids that are published", () => {
 test("CalcGraph gives after any sequence what a brute-force model says", (t) => {
   const coverage = new Coverage();
   for (let seed = SEED; seed < SEED + SEQUENCES; seed++) {
-    const sequence = randomSequence(dice(seededRandom(seed)));
+    const sequence = randomSequence(new Choices(seededRandom(seed)));
     assert.deepEqual(issuesOf(sequence), [], `seed ${seed}: what is made up must be valid`);
     countSteps(sequence, coverage);
     const problem = problemOf(sequence, coverage);

@@ -1,11 +1,11 @@
 import type { Block, IPPool, NodeSpec } from "@bulrush/model";
+import type { Choices } from "@bulrush/testkit";
 import type { KV } from "../harness.ts";
-import type { Dice } from "./dice.ts";
 import { HOSTS, randomLabels, V4, V6 } from "./random-endpoint.ts";
 
 const MODES = ["", "", "always", "cross-subnet"] as const;
 
-export function randomPool(d: Dice): KV {
+export function randomPool(d: Choices): KV {
   const cidr = d.pick(["10.0.0.0/16", "10.0.0.0/24", "192.168.0.0/24", "fd00::/64", "10.0.1.1/32"]);
   const isV4 = !cidr.includes(":");
   const ipip_mode = isV4 ? d.pick(MODES) : "";
@@ -24,7 +24,7 @@ export function randomPool(d: Dice): KV {
   return { key: { type: "IPPool", cidr }, value };
 }
 
-export function randomBlock(d: Dice): KV {
+export function randomBlock(d: Choices): KV {
   const cidr = d.pick(["10.0.0.0/30", "10.0.0.8/30", "10.0.1.1/32", "fd00::/126"]);
   const attributes = d.many(2, () => ({
     handle_id: d.pick([null, "handle"]),
@@ -45,7 +45,7 @@ export function randomBlock(d: Dice): KV {
   return { key: { type: "Block", cidr }, value };
 }
 
-export function randomNode(d: Dice): KV {
+export function randomNode(d: Choices): KV {
   const i = d.below(HOSTS.length);
   const name = HOSTS[i] ?? "";
   const tunnel = (p: number): string | undefined => (d.chance(p) ? d.pick(V4) : undefined);
@@ -68,7 +68,7 @@ export function randomNode(d: Dice): KV {
     }),
     ...(d.chance(0.6) && {
       addresses: d
-        .some([`192.168.1.${i + 1}`, `192.168.0.${i + 1}`, "192.168.1.9", `fd02::1:${i + 1}`], 3)
+        .subset([`192.168.1.${i + 1}`, `192.168.0.${i + 1}`, "192.168.1.9", `fd02::1:${i + 1}`], 3)
         .map((address) => ({ address, type: d.pick(["InternalIP", "ExternalIP", "CalicoNodeIP"]) })),
     }),
   };
@@ -79,7 +79,7 @@ export function randomNode(d: Dice): KV {
   };
 }
 
-export function randomWireguard(d: Dice): KV {
+export function randomWireguard(d: Choices): KV {
   const key = (): string => `${d.pick(["A", "B"]).repeat(42)}A=`;
   const value = {
     ...(d.chance(0.7) && { publicKey: d.chance(0.8) ? key() : "" }),
@@ -90,7 +90,7 @@ export function randomWireguard(d: Dice): KV {
   return { key: { type: "Wireguard", hostname: d.pick(HOSTS) }, value };
 }
 
-export function randomSetting(d: Dice): KV {
+export function randomSetting(d: Choices): KV {
   if (d.chance(0.4)) return { key: { type: "ReadyFlag" }, value: d.chance(0.7) };
   const name = d.pick(["LogSeverityScreen", "Mtu"]);
   const value = d.pick(["a", "b", ""]);
@@ -99,7 +99,7 @@ export function randomSetting(d: Dice): KV {
 }
 
 /** A setting of a host that says where its tunnel ends. */
-export function randomTunnelEnd(d: Dice): KV {
+export function randomTunnelEnd(d: Choices): KV {
   const [name, value] = d.pick([
     ["IPv4VXLANTunnelAddr", d.pick(V4)],
     ["IPv4VXLANTunnelAddr", d.pick(V4)],

@@ -1,6 +1,6 @@
 import type { Policy, PolicyKind, Rule, Tier } from "@bulrush/model";
+import type { Choices } from "@bulrush/testkit";
 import type { KV } from "../harness.ts";
-import type { Dice } from "./dice.ts";
 import { PROFILES } from "./random-endpoint.ts";
 import { focusedRule, NAMESPACES, randomRule } from "./random-rule.ts";
 import { randomSelector } from "./random-selector.ts";
@@ -19,7 +19,7 @@ export const KINDS: readonly (readonly [PolicyKind, namespaced: boolean])[] = [
   ["StagedKubernetesNetworkPolicy", true],
 ];
 
-export function randomPolicy(d: Dice, rule: (d: Dice) => Rule = randomRule): KV {
+export function randomPolicy(d: Choices, rule: (d: Choices) => Rule = randomRule): KV {
   const [kind, namespaced] = d.pick(KINDS);
   const namespace = namespaced ? d.pick(NAMESPACES) : "";
   const value: Policy = {
@@ -40,7 +40,7 @@ export function randomPolicy(d: Dice, rule: (d: Dice) => Rule = randomRule): KV 
   return { key: { type: "Policy", kind, namespace, name: `pol-${d.below(3)}` }, value };
 }
 
-export function randomTier(d: Dice): KV {
+export function randomTier(d: Choices): KV {
   const value: Tier = {
     ...(d.chance(0.8) && { order: d.pick([1, 2, 2, 1_000_000]) }),
     defaultAction: d.pick(["Deny", "Pass"]),
@@ -48,7 +48,7 @@ export function randomTier(d: Dice): KV {
   return { key: { type: "Tier", name: d.pick(TIERS) }, value };
 }
 
-export function randomProfileRules(d: Dice): KV {
+export function randomProfileRules(d: Choices): KV {
   const value = {
     inbound_rules: d.many(2, () => focusedRule(d)),
     outbound_rules: d.many(2, () => focusedRule(d)),

@@ -1,6 +1,6 @@
 import type { EndpointSliceResource, Resource, ResourceKind } from "@bulrush/model";
+import type { Choices } from "@bulrush/testkit";
 import type { KV } from "../harness.ts";
-import type { Dice } from "./dice.ts";
 import { HOSTS, PROFILES, randomLabels, randomWorkload, V4, V6 } from "./random-endpoint.ts";
 import { NAMESPACES, PORT_NUMBERS, SERVICES } from "./random-rule.ts";
 import { LABEL_NAMES, LABEL_VALUES, randomSelector } from "./random-selector.ts";
@@ -12,17 +12,17 @@ function resource(kind: ResourceKind, namespace: string, value: Resource): KV {
 }
 
 /** A v3 profile: where endpoints and network sets get labels from. */
-export function randomProfile(d: Dice): KV {
+export function randomProfile(d: Choices): KV {
   const names = [...LABEL_NAMES, "pcns.env", "pcsa.role", "pcns.istio.io/dataplane-mode"];
   const labelsToApply = Object.fromEntries(
-    d.some(names, 4).map((name) => [name, name.endsWith("mode") ? "ambient" : d.pick(LABEL_VALUES)]),
+    d.subset(names, 4).map((name) => [name, name.endsWith("mode") ? "ambient" : d.pick(LABEL_VALUES)]),
   );
   const spec = d.chance(0.9) ? { labelsToApply } : {};
   return resource("Profile", "", { apiVersion: CALICO, kind: "Profile", metadata: { name: d.pick(PROFILES) }, spec });
 }
 
 /** Labels of a profile in the old form: of no effect beside the v3 profile. */
-export function randomProfileLabels(d: Dice): KV {
+export function randomProfileLabels(d: Choices): KV {
   return { key: { type: "ProfileLabels", name: d.pick(PROFILES) }, value: randomLabels(d) };
 }
 
@@ -33,7 +33,7 @@ const ADDRESS_TYPES = [
   ["FQDN", ["name.example"]],
 ] as const;
 
-export function randomSlice(d: Dice): KV {
+export function randomSlice(d: Choices): KV {
   const namespace = d.pick(NAMESPACES);
   const [addressType, addresses] = d.pick(ADDRESS_TYPES);
   const slice: EndpointSliceResource = {
@@ -46,7 +46,7 @@ export function randomSlice(d: Dice): KV {
     },
     addressType,
     endpoints: d.many(2, () => ({
-      addresses: d.some(addresses, 2),
+      addresses: d.subset(addresses, 2),
       conditions: { ready: d.chance(0.5) },
     })),
     ports: d.many(2, () => ({
@@ -57,9 +57,9 @@ export function randomSlice(d: Dice): KV {
   return resource("KubernetesEndpointSlice", namespace, slice);
 }
 
-export function randomService(d: Dice): KV {
+export function randomService(d: Choices): KV {
   const namespace = d.pick(NAMESPACES);
-  const clusterIPs = d.some(["10.96.0.1", "fd01::1"]);
+  const clusterIPs = d.subset(["10.96.0.1", "fd01::1"]);
   const value = {
     apiVersion: "v1",
     kind: "Service",
@@ -71,12 +71,12 @@ export function randomService(d: Dice): KV {
       ...(d.chance(0.4) && { loadBalancerIP: "172.16.0.10" }),
       ports: d.many(2, () => ({ protocol: d.pick(["TCP", "UDP"]), port: d.pick(PORT_NUMBERS), nodePort: 30_000 })),
     },
-    status: { loadBalancer: { ingress: d.some([{ ip: "172.16.0.11" }]) } },
+    status: { loadBalancer: { ingress: d.subset([{ ip: "172.16.0.11" }]) } },
   };
   return resource("KubernetesService", namespace, value);
 }
 
-export function randomBgpPeer(d: Dice): KV {
+export function randomBgpPeer(d: Choices): KV {
   // There global() has no place.
   const nodeSelector = (): string => randomSelector(d, 1).replaceAll("global()", "all()");
   const spec = {
@@ -88,7 +88,7 @@ export function randomBgpPeer(d: Dice): KV {
   return resource("BGPPeer", "", { apiVersion: CALICO, kind: "BGPPeer", metadata, spec });
 }
 
-export function randomMigration(d: Dice): KV {
+export function randomMigration(d: Choices): KV {
   const identifier = (withEndpoint: boolean): object => {
     const { key } = randomWorkload(d);
     if (key.type !== "WorkloadEndpoint") throw new Error("not a workload");
@@ -114,8 +114,8 @@ export function randomMigration(d: Dice): KV {
   return resource("LiveMigration", "ns1", { apiVersion: CALICO, kind: "LiveMigration", metadata, spec });
 }
 
-export function randomBgpConfig(d: Dice): KV {
-  const cidrs = (): { cidr: string }[] => d.some(["10.96.0.0/12", "", "fd01::/64"]).map((cidr) => ({ cidr }));
+export function randomBgpConfig(d: Choices): KV {
+  const cidrs = (): { cidr: string }[] => d.subset(["10.96.0.0/12", "", "fd01::/64"]).map((cidr) => ({ cidr }));
   const spec = {
     ...(d.chance(0.6) && { serviceClusterIPs: cidrs() }),
     ...(d.chance(0.6) && { serviceExternalIPs: cidrs() }),
@@ -127,7 +127,7 @@ export function randomBgpConfig(d: Dice): KV {
   return resource("BGPConfiguration", "", { apiVersion: CALICO, kind: "BGPConfiguration", metadata, spec });
 }
 
-export function randomFelixConfig(d: Dice): KV {
+export function randomFelixConfig(d: Choices): KV {
   const metadata = {
     name: d.pick(["config-1", "config-2"]),
     creationTimestamp: d.pick(["2026-01-01T00:00:00Z", "2026-01-02T00:00:00Z"]),

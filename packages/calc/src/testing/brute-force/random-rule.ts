@@ -1,5 +1,5 @@
 import type { Port, Rule } from "@bulrush/model";
-import type { Dice } from "./dice.ts";
+import type { Choices } from "@bulrush/testkit";
 import { randomSelector } from "./random-selector.ts";
 
 export const NETS = [
@@ -24,7 +24,7 @@ export const NAMESPACES = ["ns1", "ns2"] as const;
 type Draft = { -readonly [F in keyof Rule]: Rule[F] };
 
 /** A rule with any of the conditions that there are, more of them as `p` grows. */
-export function randomRule(d: Dice, p = 0.15): Rule {
+export function randomRule(d: Choices, p = 0.15): Rule {
   const rule: Draft = { action: d.pick(["allow", "deny", "pass", "next-tier", "log", ""]) };
   if (d.chance(0.05)) delete rule.action;
   if (d.chance(p)) rule.ip_version = d.pick([4, 6]);
@@ -32,9 +32,9 @@ export function randomRule(d: Dice, p = 0.15): Rule {
   for (const side of ["src", "dst"] as const) {
     if (d.chance(2 * p)) rule[`${side}_selector`] = randomSelector(d);
     if (d.chance(p)) rule[`!${side}_selector`] = randomSelector(d);
-    if (d.chance(p)) rule[`${side}_nets`] = d.some(NETS, 3);
+    if (d.chance(p)) rule[`${side}_nets`] = d.subset(NETS, 3);
     if (d.chance(p / 3)) rule[`${side}_net`] = d.pick([...NETS, ""]);
-    if (d.chance(p)) rule[`!${side}_nets`] = d.some(NETS, 2);
+    if (d.chance(p)) rule[`!${side}_nets`] = d.subset(NETS, 2);
     if (d.chance(p / 3)) rule[`!${side}_net`] = d.pick(NETS);
     if (d.chance(p)) {
       rule[`${side}_service`] = d.pick(SERVICES);
@@ -44,20 +44,20 @@ export function randomRule(d: Dice, p = 0.15): Rule {
   }
   if (d.chance(p / 3))
     rule.http = {
-      ...(d.chance(0.7) && { methods: d.some(["GET", "PUT"]) }),
-      ...(d.chance(0.7) && { paths: d.some([{ exact: "/a" }, { prefix: "/b" }]) }),
+      ...(d.chance(0.7) && { methods: d.subset(["GET", "PUT"]) }),
+      ...(d.chance(0.7) && { paths: d.subset([{ exact: "/a" }, { prefix: "/b" }]) }),
     };
-  if (d.chance(p / 3)) rule.metadata = { annotations: new Map(d.some([["why", "because"] as const])) };
+  if (d.chance(p / 3)) rule.metadata = { annotations: new Map(d.subset([["why", "because"] as const])) };
   return rule;
 }
 
 /** A rule with one or two conditions, so that each of them often decides. */
-export function focusedRule(d: Dice): Rule {
+export function focusedRule(d: Choices): Rule {
   const action = d.pick(["allow", "allow", "deny", "pass", "log"] as const);
   if (d.chance(0.3)) return { action, ...portRule(d) };
   const full = randomRule(d, 0.4);
   const fields = Object.keys(full).filter((field) => field !== "action" && field !== "protocol");
-  const kept = new Set(["action", ...d.some(fields, 2), ...(d.chance(0.3) ? ["protocol"] : [])]);
+  const kept = new Set(["action", ...d.subset(fields, 2), ...(d.chance(0.3) ? ["protocol"] : [])]);
   // One is nothing without the other.
   for (const [field, other] of PAIRS) if (kept.has(field)) kept.add(other);
   if ([...kept].some((field) => /port|icmp/.test(field))) kept.add("protocol");
@@ -65,7 +65,7 @@ export function focusedRule(d: Dice): Rule {
 }
 
 /** Conditions that seldom decide beside others, and so are alone. */
-function portRule(d: Dice): Rule {
+function portRule(d: Choices): Rule {
   const field = d.pick(PORT_FIELDS);
   switch (d.below(5)) {
     case 0:
@@ -73,7 +73,7 @@ function portRule(d: Dice): Rule {
     case 1:
     case 2:
     case 3:
-      return { protocol: "tcp", [field]: d.chance(0.7) ? [d.pick(PORTS)] : d.some(PORTS, 3) };
+      return { protocol: "tcp", [field]: d.chance(0.7) ? [d.pick(PORTS)] : d.subset(PORTS, 3) };
     default:
       return { protocol: "icmp", "!icmp_type": d.pick([0, 8]), ...(d.chance(0.5) && { "!icmp_code": d.pick([0, 3]) }) };
   }
@@ -87,17 +87,17 @@ const PAIRS = [
 ] as const;
 
 /** A protocol with what depends on it: ports, or an ICMP type. */
-function randomProtocol(d: Dice, p: number, rule: Draft): void {
+function randomProtocol(d: Choices, p: number, rule: Draft): void {
   if (d.chance(p)) rule["!protocol"] = d.pick(["tcp", "udp", "icmp", "udplite", 6, 47]);
   switch (d.below(5)) {
     case 0:
       // Named ports bring a protocol of their own.
-      for (const field of PORT_FIELDS) if (d.chance(p)) rule[field] = d.some(NAMED);
+      for (const field of PORT_FIELDS) if (d.chance(p)) rule[field] = d.subset(NAMED);
       return;
     case 1:
     case 2:
       rule.protocol = d.pick(WITH_PORTS);
-      for (const field of PORT_FIELDS) if (d.chance(2 * p)) rule[field] = d.some(PORTS, 3);
+      for (const field of PORT_FIELDS) if (d.chance(2 * p)) rule[field] = d.subset(PORTS, 3);
       return;
     case 3:
       rule.protocol = d.pick(["icmp", "icmpv6", "udplite", 47]);
@@ -116,10 +116,10 @@ function randomProtocol(d: Dice, p: number, rule: Draft): void {
 const PORT_FIELDS = ["src_ports", "dst_ports", "!src_ports", "!dst_ports"] as const;
 
 /** What a rule says of its origin: of no effect on what it matches. */
-function randomOrigin(d: Dice, p: number, rule: Draft, side: "src" | "dst"): void {
+function randomOrigin(d: Choices, p: number, rule: Draft, side: "src" | "dst"): void {
   if (d.chance(p)) rule[`orig_${side}_selector`] = randomSelector(d);
   if (d.chance(p)) rule[`orig_${side}_namespace_selector`] = randomSelector(d);
   if (d.chance(p)) rule[`orig_not_${side}_selector`] = randomSelector(d);
   if (d.chance(p)) rule[`orig_${side}_service_acct_selector`] = randomSelector(d);
-  if (d.chance(p)) rule[`orig_${side}_service_acct_names`] = d.some(["sa1", "sa2"]);
+  if (d.chance(p)) rule[`orig_${side}_service_acct_names`] = d.subset(["sa1", "sa2"]);
 }

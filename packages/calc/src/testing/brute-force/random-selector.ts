@@ -1,4 +1,4 @@
-import type { Dice } from "./dice.ts";
+import type { Choices } from "@bulrush/testkit";
 
 /** The last one, and __proto__ below, are traps for objects that stand for maps. */
 const NAMES = ["app", "role", "env", "tag", "constructor"] as const;
@@ -17,7 +17,7 @@ export const LABEL_NAMES: readonly string[] = NAMES;
 export const LABEL_VALUES: readonly string[] = VALUES;
 
 /** A selector in any spelling that the language has. */
-export function randomSelector(d: Dice, depth = 2): string {
+export function randomSelector(d: Choices, depth = 2): string {
   if (depth > 0 && d.chance(0.4)) {
     if (d.chance(0.25)) return `!${d.chance(0.3) ? "!" : ""}(${randomSelector(d, depth - 1)})`;
     const operands = [randomSelector(d, depth - 1), randomSelector(d, depth - 1), ...d.many(1, () => term(d))];
@@ -27,7 +27,7 @@ export function randomSelector(d: Dice, depth = 2): string {
   return d.chance(0.15) ? `! ${term(d)}` : term(d);
 }
 
-function term(d: Dice): string {
+function term(d: Choices): string {
   const [name, value] = d.chance(0.2) ? d.pick(SPECIAL) : [d.pick(NAMES), d.pick(VALUES)];
   const quoted = d.chance(0.5) ? `"${value}"` : `'${value}'`;
   switch (d.below(11)) {
@@ -54,9 +54,9 @@ function term(d: Dice): string {
   }
 }
 
-function values(d: Dice): string {
+function values(d: Choices): string {
   return d
-    .some(VALUES, 3)
+    .subset(VALUES, 3)
     .map((value) => `"${value}"`)
     .join(", ");
 }

@@ -1,8 +1,8 @@
 import { formatKey, type Key, type PolicyKey } from "@bulrush/model";
+import type { Choices } from "@bulrush/testkit";
 import { type CalcGraphConfig, DEFAULT_CALC_CONFIG } from "../../graph/config.ts";
 import { HOST, type KV } from "../harness.ts";
 import type { View } from "./contents.ts";
-import type { Dice } from "./dice.ts";
 import {
   randomBlock,
   randomNode,
@@ -39,7 +39,7 @@ export interface Sequence {
   readonly view: Omit<View, "contents">;
 }
 
-type Make = (d: Dice) => KV;
+type Make = (d: Choices) => KV;
 
 /** What policy is made of, and how often. */
 const POLICY_KINDS: readonly (readonly [number, Make])[] = [
@@ -69,7 +69,7 @@ const ALL_KINDS: readonly (readonly [number, Make])[] = [
   [1, randomFelixConfig],
 ];
 
-function randomKV(d: Dice, kinds: readonly (readonly [number, Make])[]): KV {
+function randomKV(d: Choices, kinds: readonly (readonly [number, Make])[]): KV {
   let at = d.below(kinds.reduce((sum, [weight]) => sum + weight, 0));
   for (const [weight, make] of kinds) {
     if (at < weight) return make(d);
@@ -82,7 +82,7 @@ function randomKV(d: Dice, kinds: readonly (readonly [number, Make])[]): KV {
  * Contents of a datastore, for verdicts: what policy is made of, mostly with tiers and profiles that are there, so that
  * not everything ends in the default.
  */
-export function randomContents(d: Dice): KV[] {
+export function randomContents(d: Choices): KV[] {
   const every = (action: "allow" | "deny"): KV["value"] => ({
     inbound_rules: [{ action }],
     outbound_rules: [{ action }],
@@ -100,7 +100,7 @@ export function randomContents(d: Dice): KV[] {
   return [...others, ...policies, ...tiers, ...profiles];
 }
 
-function randomConfig(d: Dice): CalcGraphConfig {
+function randomConfig(d: Choices): CalcGraphConfig {
   const isRouting = d.chance(0.7);
   const enabled = (p: number): boolean => isRouting && d.chance(p);
   return {
@@ -122,7 +122,7 @@ function randomConfig(d: Dice): CalcGraphConfig {
  * Adds, changes (of one field or more), deletes, repeats and spurious deletes, with flushes and statuses in between;
  * in sync at a random time and flushed at the end.
  */
-export function randomSequence(d: Dice): Sequence {
+export function randomSequence(d: Choices): Sequence {
   const isWhole = d.chance(0.15);
   const view = isWhole
     ? { hostname: "*", config: { ...DEFAULT_CALC_CONFIG, suppressOverlaps: d.chance(0.7) } }
@@ -164,13 +164,13 @@ export function randomSequence(d: Dice): Sequence {
 }
 
 /** The key of a policy of the same name in the same namespace, or without one, of another kind. */
-function ofOtherKind(d: Dice, key: PolicyKey): PolicyKey {
+function ofOtherKind(d: Choices, key: PolicyKey): PolicyKey {
   const kinds = KINDS.filter(([kind, namespaced]) => kind !== key.kind && namespaced === (key.namespace !== ""));
   return { ...key, kind: d.pick(kinds)[0] };
 }
 
 /** The key with some fields of another value of its type. */
-function changed(d: Dice, kv: KV, kinds: readonly (readonly [number, Make])[]): KV {
+function changed(d: Choices, kv: KV, kinds: readonly (readonly [number, Make])[]): KV {
   const type = (one: KV): string => (one.key.type === "Resource" ? one.key.kind : one.key.type);
   for (let tries = 0; tries < 60; tries++) {
     const other = randomKV(d, kinds);
@@ -191,7 +191,7 @@ function changed(d: Dice, kv: KV, kinds: readonly (readonly [number, Make])[]): 
       "ipip",
       "ipip_mode",
     ]);
-    const fields = d.some(Object.keys(other.value).filter((field) => !fixed.has(field)));
+    const fields = d.subset(Object.keys(other.value).filter((field) => !fixed.has(field)));
     const next = new Map(Object.entries(value));
     for (const field of fields) next.set(field, (other.value as unknown as Record<string, unknown>)[field]);
     return { key, value: Object.fromEntries(next) as unknown as KV["value"] };

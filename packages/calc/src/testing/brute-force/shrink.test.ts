@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seededRandom } from "@bulrush/base";
 import type { Policy } from "@bulrush/model";
-import { dice } from "./dice.ts";
+import { Choices } from "@bulrush/testkit";
 import { randomSequence, type Sequence, type Step } from "./sequence.ts";
 import { shrink } from "./shrink.ts";
 
@@ -17,8 +17,8 @@ function fails({ steps }: Sequence): boolean {
 
 test("shrink() leaves only what makes a sequence fail", () => {
   let seed = 1;
-  let sequence = randomSequence(dice(seededRandom(seed)));
-  while (!fails(sequence)) sequence = randomSequence(dice(seededRandom(++seed)));
+  let sequence = randomSequence(new Choices(seededRandom(seed)));
+  while (!fails(sequence)) sequence = randomSequence(new Choices(seededRandom(++seed)));
   const small = shrink(sequence, fails);
   assert.ok(sequence.steps.length > 5);
   assert.equal(small.steps.length, 2);
@@ -32,7 +32,7 @@ test("shrink() leaves only what makes a sequence fail", () => {
 
 test("shrink() ends when its tries are spent", () => {
   let tries = 0;
-  const sequence = randomSequence(dice(seededRandom(1)));
+  const sequence = randomSequence(new Choices(seededRandom(1)));
   const never = (): boolean => {
     tries++;
     return false;

@@ -1,0 +1,1 @@
+export { type CliResult, runCli } from "./run-cli.ts";

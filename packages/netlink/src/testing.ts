@@ -1,3 +1,0 @@
-/** What tests of this and other packages share: `@bulrush/netlink/testing`. Not for programs. */
-export { FakeWireguard, wireguardPublicKey } from "./testing/fake-wireguard.ts";
-export { fuzzReader } from "./testing/fuzz.ts";
