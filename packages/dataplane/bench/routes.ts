@@ -44,9 +44,9 @@ export async function routes({ print, quick }: BenchOptions): Promise<void> {
       const interfaces = new Interfaces();
       interfaces.put(DEVICE, { name: DEVICE, index: device, up: true, mtu: 1500, addresses: new Set() });
       const table = new RouteTable(4, interfaces, {
-        interfacePrefixes: ["cali"],
-        removeExternalRoutes: true,
-        deviceRouteProtocol: 3,
+        InterfacePrefix: ["cali"],
+        RemoveExternalRoutes: true,
+        DeviceRouteProtocol: 3,
       });
       const apply = (): void => {
         const { failures } = runApply({ routes: kernel }, (context) => {

@@ -159,11 +159,11 @@ function* peeringAddresses(kernel: RouteConnection): Iterable<Removal> {
 /** The kernel's IP-in-IP device cannot be deleted. Its address stays while another program, such as BIRD, routes over it. */
 function* ipipAddresses(kernel: RouteConnection, config: DataplaneConfig): Iterable<Removal> {
   const device = kernel.link(IPIP_DEVICE)?.index;
-  if (device === undefined || config.routeSyncDisabled || kernel.routes({ device, family: 4 }).length > 0) return;
+  if (device === undefined || config.RouteSyncDisabled || kernel.routes({ device, family: 4 }).length > 0) return;
   for (const address of kernel.addresses({ device, family: 4 }))
     yield [`address ${address.address} of ${IPIP_DEVICE}`, { kind: "delete-address", address }];
 }
 
 function isWorkload({ name }: Link, config: DataplaneConfig): boolean {
-  return isWorkloadInterface(name, config.interfacePrefixes);
+  return isWorkloadInterface(name, config.InterfacePrefix);
 }

@@ -5,20 +5,20 @@ import { testConfig } from "../testing/config.ts";
 describe("dataplaneConfig()", () => {
   it("gives the documented defaults when nothing is set", () => {
     const config = testConfig({});
-    assert.deepEqual(config.interfacePrefixes, ["cali"]);
-    assert.equal(config.endpointToHostAction, "DROP");
-    assert.equal(config.filterAllowAction, "ACCEPT");
-    assert.equal(config.denyAction, "DROP");
+    assert.deepEqual(config.InterfacePrefix, ["cali"]);
+    assert.equal(config.DefaultEndpointToHostAction, "DROP");
+    assert.equal(config.NftablesFilterAllowAction, "ACCEPT");
+    assert.equal(config.NftablesFilterDenyAction, "DROP");
     assert.equal(config.ipv6Support, true);
-    assert.equal(config.vxlanPort, 4789);
-    assert.equal(config.deviceRouteProtocol, 3);
+    assert.equal(config.VXLANPort, 4789);
+    assert.equal(config.DeviceRouteProtocol, 3);
     assert.deepEqual(config.routePriority, { 4: 1024, 6: 1024 });
     assert.deepEqual(
       [config.nftablesRefreshMs, config.ipsetsRefreshMs, config.routeRefreshMs],
       [180_000, 90_000, 90_000],
     );
-    assert.equal(config.logPrefix, "calico-packet");
-    assert.equal(config.logRateLimit, undefined);
+    assert.equal(config.LogPrefix, "calico-packet");
+    assert.equal(config.LogActionRateLimit, undefined);
     assert.deepEqual(config.marks, {
       accept: 0x10000,
       pass: 0x20000,
@@ -30,8 +30,9 @@ describe("dataplaneConfig()", () => {
 
   it("has the failsafe ports of the reference system when none are set", () => {
     const config = testConfig({});
-    const text = (ports: typeof config.failsafeInbound) => ports.map(({ port, protocol }) => `${protocol}:${port}`);
-    assert.deepEqual(text(config.failsafeInbound), [
+    const text = (ports: typeof config.FailsafeInboundHostPorts) =>
+      ports.map(({ port, protocol }) => `${protocol}:${port}`);
+    assert.deepEqual(text(config.FailsafeInboundHostPorts), [
       "tcp:22",
       "tcp:179",
       "tcp:2379",
@@ -43,7 +44,7 @@ describe("dataplaneConfig()", () => {
       "udp:68",
     ]);
     assert.deepEqual(
-      new Set(text(config.failsafeOutbound)),
+      new Set(text(config.FailsafeOutboundHostPorts)),
       new Set(["udp:53", "udp:67", "tcp:179", "tcp:2379", "tcp:2380", "tcp:5473", "tcp:6443", "tcp:6666", "tcp:6667"]),
     );
   });
@@ -56,13 +57,13 @@ describe("dataplaneConfig()", () => {
       ["AF41", 34],
       ["none", 0],
     ] as const)
-      assert.equal(testConfig({ IstioDSCPMark: text }).ambientDscp, dscp, text);
+      assert.equal(testConfig({ IstioDSCPMark: text }).IstioDSCPMark, dscp, text);
   });
 
   it("takes names and words in any case", () => {
     const config = testConfig({ INTERFACEPREFIX: "cali, tap", defaultendpointtohostaction: "accept" });
-    assert.deepEqual(config.interfacePrefixes, ["cali", "tap"]);
-    assert.equal(config.endpointToHostAction, "ACCEPT");
+    assert.deepEqual(config.InterfacePrefix, ["cali", "tap"]);
+    assert.equal(config.DefaultEndpointToHostAction, "ACCEPT");
   });
 
   it("hands out mark bits from the lowest bit of the mask", () => {
@@ -80,13 +81,13 @@ describe("dataplaneConfig()", () => {
       FailsafeInboundHostPorts: "tcp:10.0.0.0/8:22, udp:68,443,tcp:[fd00::/8]:22",
       FailsafeOutboundHostPorts: "none",
     });
-    assert.deepEqual(config.failsafeInbound, [
+    assert.deepEqual(config.FailsafeInboundHostPorts, [
       { protocol: "tcp", port: 22, net: "10.0.0.0/8" },
       { protocol: "udp", port: 68 },
       { protocol: "tcp", port: 443 },
       { protocol: "tcp", port: 22, net: "fd00::/8" },
     ]);
-    assert.deepEqual(config.failsafeOutbound, []);
+    assert.deepEqual(config.FailsafeOutboundHostPorts, []);
   });
 
   it("takes none for the zero value where there is one", () => {
@@ -99,9 +100,9 @@ describe("dataplaneConfig()", () => {
     });
     assert.deepEqual(
       [
-        config.logPrefix,
-        config.logRateLimit,
-        config.deviceRouteSourceAddress,
+        config.LogPrefix,
+        config.LogActionRateLimit,
+        config.DeviceRouteSourceAddress,
         config.routeRefreshMs,
         config.ipv6Support,
       ],

@@ -58,7 +58,7 @@ export class Pipeline {
       clock,
       interfaces,
       isExcluded: (name) =>
-        config.interfaceExclude.some((entry) => (typeof entry === "string" ? entry === name : entry.test(name))),
+        config.InterfaceExclude.some((entry) => (typeof entry === "string" ? entry === name : entry.test(name))),
       onTouched: (name) => this.#onInterfaceEvent(name),
       onMissed: () => this.resync("routes"),
       onAddressGone: (address) => this.#onRouteEvent({ kind: "address-gone", address }),

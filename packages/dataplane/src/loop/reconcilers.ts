@@ -85,7 +85,7 @@ export function createReconcilers(host: Host, discovery: DiscoveryInputs, events
     { name: "flow-recheck", reconciler: recheck },
     { name: "live-migration", reconciler: migrations },
     { name: "ipip", reconciler: ipip },
-    { name: "bandwidth", reconciler: new BandwidthManager(endpoints, interfaces, config.interfacePrefixes) },
+    { name: "bandwidth", reconciler: new BandwidthManager(endpoints, interfaces, config.InterfacePrefix) },
     ...wireguard.map((reconciler) => ({ name: "wireguard", reconciler })),
     { name: "flow-offload", reconciler: new FlowtableDevices(host, policy) },
     { name: "reachability", reconciler: new LocalReachability(host, migrations) },

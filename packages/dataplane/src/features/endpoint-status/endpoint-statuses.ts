@@ -21,7 +21,7 @@ export class EndpointStatuses implements Reconciler {
 
   constructor(inputs: EndpointStatusInputs) {
     this.#inputs = inputs;
-    const prefix = inputs.config.endpointStatusPrefix;
+    const prefix = inputs.config.EndpointStatusPathPrefix;
     this.#files = prefix === "" ? undefined : new StatusFiles(prefix);
   }
 

@@ -127,9 +127,9 @@ export class FlowtableDevices implements Reconciler {
       if (!up || this.#policy.managers.hostEndpoints.hasUntrackedPolicy(name)) continue;
       const tries = this.#missing.get(name) ?? 0;
       if (tries >= MAX_TRIES || (tries > 0 && !isRetry)) continue;
-      if (isWorkloadInterface(name, config.interfacePrefixes)) {
+      if (isWorkloadInterface(name, config.InterfacePrefix)) {
         if (endpoints.ownerOf(name)?.endpoint.state === "active") wanted.add(name);
-      } else if (tunnels.has(name) || config.flowOffloadInterfaces.test(name)) wanted.add(name);
+      } else if (tunnels.has(name) || config.NFTablesFlowTableDataIfacePattern.test(name)) wanted.add(name);
     }
     return wanted;
   }

@@ -93,8 +93,8 @@ export class FlowRecheck implements Reconciler {
     return {
       ...kernel,
       interfaces,
-      isUplink: (name) => !pods.isPodInterface(name) && (config.mtuInterfacePattern.test(name) || tunnels.has(name)),
-      isWorkload: (name) => isWorkloadInterface(name, config.interfacePrefixes) || pods.isPodInterface(name),
+      isUplink: (name) => !pods.isPodInterface(name) && (config.MTUIfacePattern.test(name) || tunnels.has(name)),
+      isWorkload: (name) => isWorkloadInterface(name, config.InterfacePrefix) || pods.isPodInterface(name),
       tables: new Map([...tables].map(([family, table]) => [family, table.state()])),
     };
   }

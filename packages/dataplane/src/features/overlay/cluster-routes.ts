@@ -79,7 +79,7 @@ export class ClusterRoutes implements Reconciler {
       case "VXLANTunnelEndpointUpdate":
       case "VXLANTunnelEndpointRemove":
         for (const dst of this.#byNode.get(message.node) ?? []) this.#dirty.add(dst);
-        if (message.node === this.#config.hostname) this.#parentsStale = true;
+        if (message.node === this.#config.FelixHostname) this.#parentsStale = true;
         return;
       case "Encapsulation":
         this.#encapsulation = message;
@@ -195,7 +195,7 @@ export class ClusterRoutes implements Reconciler {
 
   /** An address that was borrowed from the block of another host is of both, and here all the same. */
   #isHere({ dst_node_name: node, local_workload: isLocal }: RouteUpdate): boolean {
-    return isLocal || (node !== "" && node === this.#config.hostname);
+    return isLocal || (node !== "" && node === this.#config.FelixHostname);
   }
 
   #byVxlan(route: RouteUpdate, family: Family, tunnel: VxlanTunnel | undefined): Placed | undefined {
@@ -237,11 +237,11 @@ export class ClusterRoutes implements Reconciler {
   }
 
   #target(route: RouteUpdate, fields: Partial<RouteTarget>): RouteTarget {
-    const { deviceRouteProtocol } = this.#config;
+    const { DeviceRouteProtocol } = this.#config;
     return {
       destination: route.dst,
       // The kernel's default tells nothing.
-      protocol: deviceRouteProtocol === BOOT_PROTOCOL ? OWN_PROTOCOL : deviceRouteProtocol,
+      protocol: DeviceRouteProtocol === BOOT_PROTOCOL ? OWN_PROTOCOL : DeviceRouteProtocol,
       // What the kernel makes of no metric.
       metric: familyOf(route.dst) === 4 ? 0 : 1024,
       type: "unicast",
@@ -265,7 +265,7 @@ interface TunnelMtus {
 }
 
 function tunnelMtus(config: DataplaneConfig, interfaces: Interfaces): TunnelMtus {
-  const host = hostMtu(interfaces, config.mtuInterfacePattern);
+  const host = hostMtu(interfaces, config.MTUIfacePattern);
   return {
     ipip: tunnelMtu("ipip", 4, config, host),
     vxlan: { 4: tunnelMtu("vxlan", 4, config, host), 6: tunnelMtu("vxlan", 6, config, host) },

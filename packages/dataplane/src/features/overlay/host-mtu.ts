@@ -37,19 +37,19 @@ export function tunnelMtu(
     case "vxlan":
       return config.vxlanMtu[family] || host - VXLAN_OVERHEAD[family];
     case "ipip":
-      return config.ipipMtu || host - IPIP_OVERHEAD;
+      return config.IpInIpMtu || host - IPIP_OVERHEAD;
     case "wireguard":
       return config.wireguardMtu[family] || host - WIREGUARD_OVERHEAD[family] - aksOverhead(config);
   }
 }
 
-function aksOverhead({ isAks, wireguardHostEncryption }: DataplaneConfig): number {
-  return isAks && wireguardHostEncryption ? AKS_OVERHEAD : 0;
+function aksOverhead({ isAks, WireguardHostEncryptionEnabled }: DataplaneConfig): number {
+  return isAks && WireguardHostEncryptionEnabled ? AKS_OVERHEAD : 0;
 }
 
 /** The MTU that pods may have: the lowest of the tunnels that are on, or the host's without any. */
 export function podMtu(config: DataplaneConfig, encapsulation: Encapsulation, interfaces: Interfaces): number {
-  const host = hostMtu(interfaces, config.mtuInterfacePattern);
+  const host = hostMtu(interfaces, config.MTUIfacePattern);
   const mtus = [host];
   if (encapsulation.ipip_enabled) mtus.push(tunnelMtu("ipip", 4, config, host));
   if (encapsulation.vxlan_enabled) mtus.push(tunnelMtu("vxlan", 4, config, host));

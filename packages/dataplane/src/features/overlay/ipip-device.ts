@@ -41,7 +41,7 @@ export class IpipDevice implements Reconciler {
     this.#interfaces = interfaces;
     interfaces.onChange.add((name) => {
       if (name === IPIP_DEVICE) this.#isDue = true;
-      else if (config.mtuInterfacePattern.test(name)) this.#isDirty = true;
+      else if (config.MTUIfacePattern.test(name)) this.#isDirty = true;
     });
   }
 
@@ -73,7 +73,7 @@ export class IpipDevice implements Reconciler {
   }
 
   apply(context: ApplyContext): void {
-    if (this.#enabled === undefined || this.#config.routeSyncDisabled) return;
+    if (this.#enabled === undefined || this.#config.RouteSyncDisabled) return;
     if (this.#isDirty || this.#isDue || (this.#enabled && context.nowMs >= this.#nextCheckMs)) this.#sync(context);
     if (this.#enabled) context.requeueAt(this.#nextCheckMs);
   }
@@ -101,7 +101,7 @@ export class IpipDevice implements Reconciler {
   }
 
   inspect({ routes: access }: Kernel): readonly DriftItem[] {
-    if (this.#enabled === undefined || this.#config.routeSyncDisabled || this.#isMissing) return [];
+    if (this.#enabled === undefined || this.#config.RouteSyncDisabled || this.#isMissing) return [];
     // Only the first round: the next is about what this one would have made.
     for (const operations of this.#rounds(access)) return deviceDrift(IPIP_DEVICE, operations);
     return [];
@@ -110,7 +110,7 @@ export class IpipDevice implements Reconciler {
   /** What is to be written, each round worked out when the one before is done. */
   *#rounds(access: RouteAccess): Generator<readonly RouteOperation[]> {
     const find = (): Link | undefined => access.links().find(({ name }) => name === IPIP_DEVICE);
-    const mtu = tunnelMtu("ipip", 4, this.#config, hostMtu(this.#interfaces, this.#config.mtuInterfacePattern));
+    const mtu = tunnelMtu("ipip", 4, this.#config, hostMtu(this.#interfaces, this.#config.MTUIfacePattern));
     let link = find();
     if (link === undefined && this.#enabled === true) {
       yield [{ kind: "add-link", plain: { name: IPIP_DEVICE, kind: "ipip", mtu, up: true } }];

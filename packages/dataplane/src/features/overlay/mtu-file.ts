@@ -19,7 +19,7 @@ export class MtuFile implements Reconciler {
     this.#config = config;
     this.#interfaces = interfaces;
     interfaces.onChange.add((name) => {
-      if (config.mtuInterfacePattern.test(name)) this.#isStale = true;
+      if (config.MTUIfacePattern.test(name)) this.#isStale = true;
     });
   }
 
@@ -31,7 +31,7 @@ export class MtuFile implements Reconciler {
 
   apply(context: ApplyContext): void {
     const { files } = context.kernel;
-    const path = this.#config.mtuFile;
+    const path = this.#config.MTUFile;
     if (path === "" || !this.#isStale || this.#encapsulation === undefined) return;
     const text = String(podMtu(this.#config, this.#encapsulation, this.#interfaces));
     try {

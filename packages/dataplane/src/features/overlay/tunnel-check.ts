@@ -38,13 +38,13 @@ export class TunnelCheck implements Reconciler {
   }
 
   onUpdate(message: ToDataplane): void {
-    if (!("hostname" in message) || message.hostname !== this.#config.hostname) return;
+    if (!("hostname" in message) || message.hostname !== this.#config.FelixHostname) return;
     if (message.msg === "HostMetadataUpdate") this.#node = message;
     else if (message.msg === "HostMetadataRemove") this.#node = undefined;
   }
 
   apply({ protection }: ApplyContext): void {
-    if (this.#config.routeSyncDisabled) return;
+    if (this.#config.RouteSyncDisabled) return;
     protection.problems = this.#tunnels.flatMap((tunnel): ProtectionProblem[] => {
       const state = tunnel.state();
       const found = state && this.#diagnose(state);
@@ -66,7 +66,7 @@ export class TunnelCheck implements Reconciler {
   }
 
   #diagnose({ type, device, family, fault }: TunnelState): { cause: string; remedy: string } | undefined {
-    const node = `Node ${this.#config.hostname}`;
+    const node = `Node ${this.#config.FelixHostname}`;
     const setAddress = `Set the Node's InternalIP, or its projectcalico.org/IPv${family}Address annotation (spec.bgp.ipv${family}Address without Kubernetes), to an address of this host`;
     if (!this.#node?.[`ipv${family}_addr`]) return { cause: `${node} has no IPv${family} address`, remedy: setAddress };
     switch (fault?.cause) {

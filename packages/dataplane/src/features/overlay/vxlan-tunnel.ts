@@ -44,7 +44,7 @@ export class VxlanTunnel implements Reconciler {
     this.#config = config;
     this.#interfaces = interfaces;
     interfaces.onChange.add((name) => {
-      if (!isWorkloadInterface(name, config.interfacePrefixes)) this.#isDirty = true;
+      if (!isWorkloadInterface(name, config.InterfacePrefix)) this.#isDirty = true;
     });
   }
 
@@ -71,7 +71,7 @@ export class VxlanTunnel implements Reconciler {
       this.#isDirty = true;
     } else if (message.msg === "VXLANTunnelEndpointUpdate" || message.msg === "VXLANTunnelEndpointRemove") {
       const endpoint = message.msg === "VXLANTunnelEndpointUpdate" ? endpointOf(message, this.#family) : undefined;
-      if (message.node === this.#config.hostname) this.#own = endpoint;
+      if (message.node === this.#config.FelixHostname) this.#own = endpoint;
       else if (endpoint === undefined) this.#peers.delete(message.node);
       else this.#peers.set(message.node, endpoint);
       this.#isDirty = true;
@@ -103,7 +103,7 @@ export class VxlanTunnel implements Reconciler {
   }
 
   apply(context: ApplyContext): void {
-    if (this.#enabled === undefined || this.#config.routeSyncDisabled) return;
+    if (this.#enabled === undefined || this.#config.RouteSyncDisabled) return;
     if (this.#isDirty || context.nowMs >= this.#nextCheckMs) this.#sync(context);
     if (this.#enabled) context.requeueAt(this.#nextCheckMs);
   }
@@ -129,7 +129,7 @@ export class VxlanTunnel implements Reconciler {
 
   /** What is other than meant at the moment. Writes nothing; throws when a listing fails. */
   inspect({ routes: access }: Kernel): DriftItem[] {
-    if (this.#enabled === undefined || this.#config.routeSyncDisabled) return [];
+    if (this.#enabled === undefined || this.#config.RouteSyncDisabled) return [];
     const items: DriftItem[] = [];
     for (const operations of this.#rounds(access)) {
       items.push(...deviceDrift(this.deviceName, operations));
@@ -166,13 +166,13 @@ export class VxlanTunnel implements Reconciler {
     const parent = this.parent();
     const own = this.#own;
     if (own === undefined || parent === undefined) return undefined;
-    const { mtuInterfacePattern, vxlanPort, vxlanVni } = this.#config;
+    const { MTUIfacePattern, VXLANPort, VXLANVNI } = this.#config;
     return {
       name: this.deviceName,
       mac: own.mac.toLowerCase(),
-      mtu: tunnelMtu("vxlan", this.#family, this.#config, hostMtu(this.#interfaces, mtuInterfacePattern)),
-      vni: vxlanVni,
-      port: vxlanPort,
+      mtu: tunnelMtu("vxlan", this.#family, this.#config, hostMtu(this.#interfaces, MTUIfacePattern)),
+      vni: VXLANVNI,
+      port: VXLANPort,
       local: own.host,
       ...(parent.name === LOOPBACK ? {} : { parent: parent.index }),
       address: own.address,

@@ -89,7 +89,7 @@ export class PodAttachments implements Reconciler {
     else if (message.msg === "WorkloadEndpointRemove") {
       this.#forget(workloadKey(message.id));
       this.#host.endpoints.onUpdate(message);
-    } else if (message.msg === "HostMetadataUpdate" && message.hostname === this.#host.config.hostname) {
+    } else if (message.msg === "HostMetadataUpdate" && message.hostname === this.#host.config.FelixHostname) {
       const nodeAddresses = [message.ipv4_addr, message.ipv6_addr].map((cidr) => cidr.split("/")[0] ?? "");
       this.#node = { podCidrs: message.pod_cidrs ?? [], nodeAddresses };
       this.#dirty = true;
@@ -129,7 +129,7 @@ export class PodAttachments implements Reconciler {
   apply(context: ApplyContext): void {
     if (!this.#dirty) return;
     const { kernel, nowMs } = context;
-    const links = new HostLinks(this.#inputs.listLinks(), this.#host.config.interfacePrefixes);
+    const links = new HostLinks(this.#inputs.listLinks(), this.#host.config.InterfacePrefix);
     try {
       if (this.#links === undefined) this.#adopt(links, kernel);
       this.#bind(links, context);

@@ -54,7 +54,7 @@ function diagnose(
         cause: "no supported interface on this node leads to its address",
         remedy:
           "Attach the pod with a veth-based CNI plugin (Calico, AWS VPC, ptp or bridge), not macvlan, ipvlan or SR-IOV, " +
-          `and check that InterfacePrefix (${config.interfacePrefixes.join(",")}) does not match the veths of ptp`,
+          `and check that InterfacePrefix (${config.InterfacePrefix.join(",")}) does not match the veths of ptp`,
       };
     case "conflict":
       return {

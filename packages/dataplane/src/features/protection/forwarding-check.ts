@@ -56,7 +56,7 @@ export class ForwardingCheck implements Reconciler {
       this.#remote.set(message.dst, [message.dst]);
     else if (message.msg === "RouteUpdate" || message.msg === "RouteRemove") this.#remote.delete(message.dst);
     else if (message.msg === "HostMetadataRemove") this.#remote.delete(message.hostname);
-    else if (message.msg === "HostMetadataUpdate" && message.hostname !== this.#host.config.hostname)
+    else if (message.msg === "HostMetadataUpdate" && message.hostname !== this.#host.config.FelixHostname)
       this.#remote.set(message.hostname, message.pod_cidrs ?? []);
   }
 
@@ -154,7 +154,7 @@ export class ForwardingCheck implements Reconciler {
   #check(chains: readonly ForwardChain[]): ProtectionProblem[] {
     return chains.flatMap((chain) => {
       const drop = findDrop(chain, this.#probes, SKIPPED_CHAINS);
-      return drop === undefined ? [] : [forwardingProblem(chain, drop, this.#host.config.interfacePrefixes)];
+      return drop === undefined ? [] : [forwardingProblem(chain, drop, this.#host.config.InterfacePrefix)];
     });
   }
 }

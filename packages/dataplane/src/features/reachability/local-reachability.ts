@@ -87,7 +87,7 @@ export class LocalReachability implements Reconciler {
 
   /** Something happened to the interface, though it may seem the same: its MAC may be another. */
   onInterfaceEvent(name: string): void {
-    if (isWorkloadInterface(name, this.#host.config.interfacePrefixes)) return;
+    if (isWorkloadInterface(name, this.#host.config.InterfacePrefix)) return;
     this.#networks = undefined;
     this.#isDirty = true;
   }
@@ -203,7 +203,7 @@ export class LocalReachability implements Reconciler {
       interfaces,
       access.links(),
       access.addresses(),
-      (name) => own.has(name) || isWorkloadInterface(name, config.interfacePrefixes),
+      (name) => own.has(name) || isWorkloadInterface(name, config.InterfacePrefix),
     );
   }
 
@@ -233,7 +233,7 @@ export class LocalReachability implements Reconciler {
       const hosts = inSubnet.get(subnet) ?? this.#hostsIn(subnet, family);
       inSubnet.set(subnet, hosts);
       const canonical = formatAddress(address);
-      if (ownerOf(canonical, hosts) === config.hostname) addresses.add(canonical);
+      if (ownerOf(canonical, hosts) === config.FelixHostname) addresses.add(canonical);
     }
     // For its own the kernel answers, for another host's that one.
     for (const { addresses: own } of interfaces.all()) for (const address of own) addresses.delete(address);

@@ -54,7 +54,7 @@ export class BgpPeerAddresses implements Reconciler {
     this.#endpoints = endpoints;
     this.#interfaces = interfaces;
     const note = (name: string): void => {
-      if (isWorkloadInterface(name, config.interfacePrefixes)) this.#dirty.add(name);
+      if (isWorkloadInterface(name, config.InterfacePrefix)) this.#dirty.add(name);
     };
     endpoints.onInterfaceChange.add(note);
     interfaces.onChange.add(note);
@@ -78,7 +78,7 @@ export class BgpPeerAddresses implements Reconciler {
   }
 
   apply(context: ApplyContext): void {
-    if (this.#config.routeSyncDisabled || (this.#known.size === 0 && !this.#mayHaveLeft)) {
+    if (this.#config.RouteSyncDisabled || (this.#known.size === 0 && !this.#mayHaveLeft)) {
       this.#dirty.clear();
       return;
     }
@@ -122,14 +122,14 @@ export class BgpPeerAddresses implements Reconciler {
   }
 
   inspect({ routes: access }: Kernel): readonly DriftItem[] {
-    if (this.#known.size === 0 || this.#config.routeSyncDisabled) return [];
+    if (this.#known.size === 0 || this.#config.RouteSyncDisabled) return [];
     return this.#plan(access, this.#workloadInterfaces()).flatMap(driftOf);
   }
 
   #workloadInterfaces(): Set<string> {
     const names = new Set<string>();
     for (const { name } of this.#interfaces.all())
-      if (isWorkloadInterface(name, this.#config.interfacePrefixes)) names.add(name);
+      if (isWorkloadInterface(name, this.#config.InterfacePrefix)) names.add(name);
     return names;
   }
 

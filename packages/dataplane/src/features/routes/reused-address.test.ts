@@ -6,7 +6,7 @@ import { FakeRoutes } from "../../testing/fake-routes.ts";
 import type { RouteTarget } from "./route-class.ts";
 import { RouteTable } from "./route-table.ts";
 
-const OWNERSHIP = { interfacePrefixes: ["cali"], removeExternalRoutes: true, deviceRouteProtocol: 3 };
+const OWNERSHIP = { InterfacePrefix: ["cali"], RemoveExternalRoutes: true, DeviceRouteProtocol: 3 };
 const ADDRESS = "10.65.0.2";
 const route = (fields: Partial<RouteTarget> = {}): RouteTarget => ({
   destination: `${ADDRESS}/32`,

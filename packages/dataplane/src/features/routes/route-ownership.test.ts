@@ -32,7 +32,7 @@ const CASES: readonly (readonly [what: string, route: Partial<Route>, isOurs: bo
 for (const [what, route, isOurs, ipip] of CASES)
   it(`isOwnRoute() says ${isOurs ? "yes" : "no"} to ${what}`, () => {
     const isBgpPeer = (name: string): boolean => name === "cali2";
-    const ownership = { interfacePrefixes: ["cali"], removeExternalRoutes: true, deviceRouteProtocol: 3, isBgpPeer };
+    const ownership = { InterfacePrefix: ["cali"], RemoveExternalRoutes: true, DeviceRouteProtocol: 3, isBgpPeer };
     const clusterRoutes = ipip === undefined ? {} : { clusterRoutes: { ipip } };
     assert.equal(
       isOwnRoute({ destination: "10.0.0.0/26", ...route }, interfaces, { ...ownership, ...clusterRoutes }),
@@ -48,7 +48,7 @@ for (const [set, protocol, isOurs] of [
   [4, 4, false],
 ] as const)
   it(`isOwnRoute() says ${isOurs ? "yes" : "no"} to protocol ${protocol} on another's device, and without one, where ${set} is set`, () => {
-    const ownership = { interfacePrefixes: ["cali"], removeExternalRoutes: true, deviceRouteProtocol: set };
+    const ownership = { InterfacePrefix: ["cali"], RemoveExternalRoutes: true, DeviceRouteProtocol: set };
     for (const route of [{ device: 2 }, {}])
       assert.equal(isOwnRoute({ destination: "10.0.0.0/26", protocol, ...route }, interfaces, ownership), isOurs);
   });

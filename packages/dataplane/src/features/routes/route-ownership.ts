@@ -22,10 +22,10 @@ const SHARED_PROTOCOLS: ReadonlySet<number> = new Set([1, KERNEL_PROTOCOL, 3, 4,
 
 /** By what a listed route is known to be ours to judge. */
 export interface RouteOwnership {
-  readonly interfacePrefixes: readonly string[];
+  readonly InterfacePrefix: readonly string[];
   /** On workload interfaces every route is ours; else only those with our protocols. */
-  readonly removeExternalRoutes: boolean;
-  readonly deviceRouteProtocol: number;
+  readonly RemoveExternalRoutes: boolean;
+  readonly DeviceRouteProtocol: number;
   /** Which routes to other hosts are ours. Default: none by IP in IP. */
   readonly clusterRoutes?: { readonly ipip: boolean };
   /** The workload on this interface tells the host's BGP daemon of its own networks: that one's routes stay. */
@@ -33,22 +33,22 @@ export interface RouteOwnership {
 }
 
 /** True if the route's protocol alone identifies it as written by the dataplane. */
-export function hasOwnProtocol({ protocol }: Route, { deviceRouteProtocol }: RouteOwnership): boolean {
-  return protocol === OWN_PROTOCOL || (protocol === deviceRouteProtocol && !SHARED_PROTOCOLS.has(deviceRouteProtocol));
+export function hasOwnProtocol({ protocol }: Route, { DeviceRouteProtocol }: RouteOwnership): boolean {
+  return protocol === OWN_PROTOCOL || (protocol === DeviceRouteProtocol && !SHARED_PROTOCOLS.has(DeviceRouteProtocol));
 }
 
 /**
  * True when a route that nobody wants is ours to remove. Link-local and multicast networks belong to the kernel.
  */
 export function isOwnRoute(route: Route, interfaces: Interfaces, ownership: RouteOwnership): boolean {
-  const { deviceRouteProtocol } = ownership;
+  const { DeviceRouteProtocol } = ownership;
   if (hasOwnProtocol(route, ownership)) return true;
   if (route.destination === "fe80::/64" || route.destination === "ff00::/8") return false;
   if (route.device === undefined) return false;
   const name = interfaces.byIndex(route.device)?.name;
   if (name !== undefined && TUNNEL_DEVICES.has(name)) return route.protocol !== KERNEL_PROTOCOL;
   if (name === IPIP_DEVICE) return route.protocol === BIRD_PROTOCOL && ownership.clusterRoutes?.ipip === true;
-  if (name === undefined || !isWorkloadInterface(name, ownership.interfacePrefixes)) return false;
+  if (name === undefined || !isWorkloadInterface(name, ownership.InterfacePrefix)) return false;
   if (route.protocol === BIRD_PROTOCOL && ownership.isBgpPeer?.(name) === true) return false;
-  return ownership.removeExternalRoutes || route.protocol === deviceRouteProtocol;
+  return ownership.RemoveExternalRoutes || route.protocol === DeviceRouteProtocol;
 }

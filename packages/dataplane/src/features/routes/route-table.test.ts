@@ -8,7 +8,7 @@ import { FakeRoutes } from "../../testing/fake-routes.ts";
 import type { RouteTarget } from "./route-class.ts";
 import { RouteTable } from "./route-table.ts";
 
-const OWNERSHIP = { interfacePrefixes: ["cali"], removeExternalRoutes: true, deviceRouteProtocol: 3 };
+const OWNERSHIP = { InterfacePrefix: ["cali"], RemoveExternalRoutes: true, DeviceRouteProtocol: 3 };
 
 const target = (destination: string, fields: Partial<RouteTarget> = {}): RouteTarget => ({
   destination,
@@ -265,7 +265,7 @@ describe("RouteTable", () => {
   });
 
   it("leaves routes of other protocols on workload interfaces, when external routes are not ours to remove", () => {
-    table = new RouteTable(4, interfaces, { ...OWNERSHIP, removeExternalRoutes: false });
+    table = new RouteTable(4, interfaces, { ...OWNERSHIP, RemoveExternalRoutes: false });
     link(5, "cali1");
     kernel.putRoute({ destination: "10.65.0.9/32", device: 5, protocol: 12, metric: 0 });
     kernel.putRoute({ destination: "10.65.0.8/32", device: 5, protocol: 3, metric: 0 });

@@ -65,7 +65,7 @@ export class RouteTable {
     this.#family = family;
     this.#interfaces = interfaces;
     this.#ownership = ownership;
-    this.#grace = new InterfaceGrace(interfaces, ownership.interfacePrefixes);
+    this.#grace = new InterfaceGrace(interfaces, ownership.InterfacePrefix);
   }
 
   /** The number of our routes in the kernel. */
@@ -398,7 +398,7 @@ export class RouteTable {
   #noteOwner({ destination, device }: Route): void {
     if (device === undefined || singleAddress(destination) === undefined) return;
     const name = this.#interfaces.byIndex(device)?.name;
-    if (name !== undefined && isWorkloadInterface(name, this.#ownership.interfacePrefixes))
+    if (name !== undefined && isWorkloadInterface(name, this.#ownership.InterfacePrefix))
       this.#owners.note(destination, device);
   }
 }

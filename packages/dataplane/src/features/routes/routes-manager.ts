@@ -46,7 +46,7 @@ export class RoutesManager implements Reconciler {
 
   /** True when each route of the interface is in the kernel, or was refused when it was written last. */
   isTried(interfaceName: string): boolean {
-    if (this.#config.routeSyncDisabled) return true;
+    if (this.#config.RouteSyncDisabled) return true;
     return [...this.tables.values()].every((table) => table.isTried(interfaceName));
   }
 
@@ -77,15 +77,15 @@ export class RoutesManager implements Reconciler {
   }
 
   onRouteEvent(event: RouteChange | AddressRemoval): boolean {
-    if (this.#config.routeSyncDisabled) return false;
+    if (this.#config.RouteSyncDisabled) return false;
     if (event.kind !== "address-gone") {
       const table = this.tables.get(event.route.destination.includes(":") ? 6 : 4);
       return table?.notice(event.route, event.kind === "route-gone") ?? false;
     }
     // Removing an address also removes or changes the routes that use it as their source, often without an event.
     const [address = ""] = event.address.address.split("/");
-    const { deviceRouteSourceAddress, deviceRouteSourceAddressV6 } = this.#config;
-    if (address !== deviceRouteSourceAddress && address !== deviceRouteSourceAddressV6) return false;
+    const { DeviceRouteSourceAddress, DeviceRouteSourceAddressIPv6 } = this.#config;
+    if (address !== DeviceRouteSourceAddress && address !== DeviceRouteSourceAddressIPv6) return false;
     this.tables.get(address.includes(":") ? 6 : 4)?.queueResync();
     return true;
   }
@@ -101,7 +101,7 @@ export class RoutesManager implements Reconciler {
    */
   release(context: ApplyContext): void {
     this.#updateDesired();
-    if (this.#config.routeSyncDisabled) return;
+    if (this.#config.RouteSyncDisabled) return;
     this.#unlisted.clear();
     for (const [family, table] of this.tables)
       try {
@@ -116,7 +116,7 @@ export class RoutesManager implements Reconciler {
 
   /** What the kernel's routes and neighbours are other than wanted, without any consequence. Throws when a listing fails. */
   inspect({ routes: access }: Kernel, nowMs: number): DriftItem[] {
-    if (this.#config.routeSyncDisabled) return [];
+    if (this.#config.RouteSyncDisabled) return [];
     return [
       ...[...this.tables.values()].flatMap((table) => table.inspect(access, nowMs)),
       ...this.#neighbours.inspect(access),
@@ -124,7 +124,7 @@ export class RoutesManager implements Reconciler {
   }
 
   apply(context: ApplyContext): void {
-    if (this.#config.routeSyncDisabled) return;
+    if (this.#config.RouteSyncDisabled) return;
     for (const [family, table] of this.tables)
       try {
         if (!this.#unlisted.has(family)) table.apply(context, (address) => this.#cleanup.isPending(address));
@@ -145,7 +145,7 @@ export class RoutesManager implements Reconciler {
     const { endpoint } = workload;
     const priority = this.#migrations.priorityOf(endpoint.name);
     if (priority === "none") return [];
-    const source = family === 4 ? this.#config.deviceRouteSourceAddress : this.#config.deviceRouteSourceAddressV6;
+    const source = family === 4 ? this.#config.DeviceRouteSourceAddress : this.#config.DeviceRouteSourceAddressIPv6;
     const nets = (family === 4 ? endpoint.ipv4_nets : endpoint.ipv6_nets).flatMap((net) => canonicalCidr(net) ?? []);
     for (const { ext_ip: external } of floatingIpsOf(workload, family, this.#config)) {
       const cidr = parseAddress(external)?.family === family ? canonicalCidr(external) : undefined;
@@ -153,7 +153,7 @@ export class RoutesManager implements Reconciler {
     }
     return nets.map((destination) => ({
       destination,
-      protocol: this.#config.deviceRouteProtocol,
+      protocol: this.#config.DeviceRouteProtocol,
       metric: (priority === "elevated" ? this.#config.elevatedRoutePriority : this.#config.routePriority)[family],
       type: "unicast",
       scope: "link",

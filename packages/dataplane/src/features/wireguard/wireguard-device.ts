@@ -89,13 +89,13 @@ export class WireguardDeviceManager implements Reconciler {
     this.#interfaces = interfaces;
     this.#hosts = new WireguardHosts({
       family,
-      hostname: config.hostname,
+      hostname: config.FelixHostname,
       port: config.wireguardPort[family],
-      encryptsHosts: config.wireguardHostEncryption,
+      encryptsHosts: config.WireguardHostEncryptionEnabled,
     });
     interfaces.onChange.add((name) => {
       if (name === this.#name) this.#isDue = true;
-      else if (config.mtuInterfacePattern.test(name)) this.#isDirty = true;
+      else if (config.MTUIfacePattern.test(name)) this.#isDirty = true;
     });
   }
 
@@ -104,12 +104,12 @@ export class WireguardDeviceManager implements Reconciler {
   }
 
   get #isOn(): boolean {
-    return this.#config.wireguard[this.#family] && this.#config.hostname !== "";
+    return this.#config.wireguard[this.#family] && this.#config.FelixHostname !== "";
   }
 
   onUpdate(message: ToDataplane): void {
     // Off, nothing counts but what the datastore has of our own key.
-    if (this.#isOn || ("hostname" in message && message.hostname === this.#config.hostname))
+    if (this.#isOn || ("hostname" in message && message.hostname === this.#config.FelixHostname))
       this.#hosts.onUpdate(message);
   }
 
@@ -135,7 +135,7 @@ export class WireguardDeviceManager implements Reconciler {
   }
 
   apply(context: ApplyContext): void {
-    if (this.#config.routeSyncDisabled) return;
+    if (this.#config.RouteSyncDisabled) return;
     if (this.#hosts.takeStale()) this.#isDirty = true;
     const isDue = this.#isDirty || this.#isDue || (this.#isOn && context.nowMs >= this.#nextCheckMs);
     if (isDue && !this.#isClean) this.#sync(context);
@@ -170,7 +170,7 @@ export class WireguardDeviceManager implements Reconciler {
   }
 
   inspect({ routes: access, virtualDevices, wireguard }: Kernel): readonly DriftItem[] {
-    const isThere = this.#isOn && !this.#config.routeSyncDisabled && !this.#isMissing && this.#publicKey !== undefined;
+    const isThere = this.#isOn && !this.#config.RouteSyncDisabled && !this.#isMissing && this.#publicKey !== undefined;
     if (!isThere) return [];
     const name = this.#name;
     const link = this.#find(access);
@@ -209,13 +209,13 @@ export class WireguardDeviceManager implements Reconciler {
     write(round, planLink(link, mtu));
     this.#setDevice(round, connection);
     write(round, planAddresses(link.index, this.#hosts.ownAddress, round.access.addresses(), this.#family));
-    if (this.#family === 4 && this.#config.wireguardHostEncryption) setSourceCheck(round);
+    if (this.#family === 4 && this.#config.WireguardHostEncryptionEnabled) setSourceCheck(round);
     this.#setRouting(round, link.index);
   }
 
   get #mtu(): number {
-    const { mtuInterfacePattern } = this.#config;
-    return tunnelMtu("wireguard", this.#family, this.#config, hostMtu(this.#interfaces, mtuInterfacePattern));
+    const { MTUIfacePattern } = this.#config;
+    return tunnelMtu("wireguard", this.#family, this.#config, hostMtu(this.#interfaces, MTUIfacePattern));
   }
 
   get #settings(): WireguardSettings {
@@ -267,7 +267,7 @@ export class WireguardDeviceManager implements Reconciler {
   }
 
   #planThreading(hasPeers: boolean, settings: Kernel["virtualDevices"]): ThreadingPlan {
-    return planThreading(this.#name, this.#config.wireguardThreading, hasPeers, settings);
+    return planThreading(this.#name, this.#config.WireguardThreadingEnabled, hasPeers, settings);
   }
 
   /** Packets go without it, too: what stands in its way is told once. */
@@ -303,8 +303,8 @@ export class WireguardDeviceManager implements Reconciler {
   }
 
   #ownRule(): ReturnType<typeof ownRule> {
-    const { wireguardMark, wireguardRulePriority, wireguardTables } = this.#config;
-    return ownRule(this.#family, wireguardRulePriority, wireguardTables[this.#family], wireguardMark);
+    const { wireguardMark, WireguardRoutingRulePriority, wireguardTables } = this.#config;
+    return ownRule(this.#family, WireguardRoutingRulePriority, wireguardTables[this.#family], wireguardMark);
   }
 
   #takeDown(round: Round): void {

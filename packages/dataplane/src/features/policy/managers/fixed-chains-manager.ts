@@ -102,13 +102,13 @@ export class FixedChainsManager implements Manager {
         });
         return;
       case "VXLANTunnelEndpointUpdate":
-        if (message.node === this.#config.hostname)
+        if (message.node === this.#config.FelixHostname)
           this.#setTopology({ tunnelAddress: { 4: message.ipv4_addr !== "", 6: message.ipv6_addr !== "" } });
         else this.#tunnelHosts.set(message.node, [message.parent_device_ip, message.parent_device_ipv6]);
         this.#hostsStale = true;
         return;
       case "VXLANTunnelEndpointRemove":
-        if (message.node === this.#config.hostname) this.#setTopology({ tunnelAddress: { 4: false, 6: false } });
+        if (message.node === this.#config.FelixHostname) this.#setTopology({ tunnelAddress: { 4: false, 6: false } });
         this.#tunnelHosts.delete(message.node);
         this.#hostsStale = true;
         return;
@@ -178,13 +178,13 @@ export class FixedChainsManager implements Manager {
 
   #updateHosts(): void {
     this.#hostsStale = false;
-    const { externalNodes } = this.#config;
+    const { ExternalNodesCIDRList } = this.#config;
     for (const [id, hosts] of [
       [HOST_SETS.vxlan, this.#tunnelHosts],
       [HOST_SETS.all, this.#hosts],
     ] as const) {
       const addresses = [...hosts.values()].flat().filter((address) => address !== "");
-      this.#ipSets.replace(id, "NET", withoutOverlaps([...addresses, ...externalNodes]));
+      this.#ipSets.replace(id, "NET", withoutOverlaps([...addresses, ...ExternalNodesCIDRList]));
     }
   }
 

@@ -40,7 +40,7 @@ export function ambientDscpRules(
       rule(newFlow(), ...toWorkload, ...condition, ...matched.statements, COUNTER, {
         kind: "set-dscp",
         family,
-        dscp: config.ambientDscp,
+        dscp: config.IstioDSCPMark,
       }),
     ),
   ];

@@ -109,7 +109,7 @@ export function renderEndpointChain(input: EndpointChainInput, config: Dataplane
 function conntrackRules({ kind, layer }: EndpointChainInput, config: DataplaneConfig): RuleState[] {
   if (kind === "untracked") return [];
   const shared = common(layer, config);
-  return config.disableConntrackInvalidCheck ? [shared.established] : [shared.established, shared.invalid];
+  return config.DisableConntrackInvalidCheck ? [shared.established] : [shared.established, shared.invalid];
 }
 
 /**
@@ -125,16 +125,16 @@ function toItself({ hairpin, layer }: EndpointChainInput): RuleState[] {
 function tunnelRules({ kind, direction, layer }: EndpointChainInput, config: DataplaneConfig): RuleState[] {
   if (kind !== "workload" || direction !== "egress") return [];
   const rules: RuleState[] = [];
-  if (!config.allowVxlanFromWorkloads)
+  if (!config.AllowVXLANPacketsFromWorkloads)
     rules.push(
       commented(
         "Drop VXLAN encapped packets originating in workloads",
         equals(meta("l4proto"), "udp"),
-        equals(port("dst"), config.vxlanPort),
+        equals(port("dst"), config.VXLANPort),
         ...deny(layer, config),
       ),
     );
-  if (!config.allowIpipFromWorkloads)
+  if (!config.AllowIPIPPacketsFromWorkloads)
     rules.push(
       commented(
         "Drop IPinIP encapped packets originating in workloads",

@@ -14,15 +14,15 @@ const LINK_LOCAL_TYPES = [130, 131, 132, 133, 134, 135, 136, 143];
 
 /** Ports that stay open on host endpoints whatever the policy, so that a host can always be reached and repaired. */
 export function failsafeChains(layer: Layer, config: DataplaneConfig, family: Family): ChainState[] {
-  const inbound = openPorts(config.failsafeInbound, "dst", "src", family);
-  const outbound = openPorts(config.failsafeOutbound, "dst", "dst", family);
+  const inbound = openPorts(config.FailsafeInboundHostPorts, "dst", "src", family);
+  const outbound = openPorts(config.FailsafeOutboundHostPorts, "dst", "dst", family);
   if (family === 6)
     for (const rules of [inbound, outbound])
       rules.unshift(commented("Neighbour discovery", ...icmpv6Types(LINK_LOCAL_TYPES), COUNTER, verdict(ACCEPT)));
   if (layer === "raw") {
     // Nothing here knows of connections yet: answers have to be named too, by the port that they come from.
-    inbound.push(...openPorts(config.failsafeOutbound, "src", "src", family));
-    outbound.push(...openPorts(config.failsafeInbound, "src", "dst", family));
+    inbound.push(...openPorts(config.FailsafeOutboundHostPorts, "src", "src", family));
+    outbound.push(...openPorts(config.FailsafeInboundHostPorts, "src", "dst", family));
   }
   return [chain(layer, CHAIN.failsafeIn, inbound), chain(layer, CHAIN.failsafeOut, outbound)];
 }

@@ -71,11 +71,11 @@ export function workloadToHostChain(config: DataplaneConfig, topology: Topology,
   rules.push(rule(to(CHAIN.fromWorkload)));
   // The endpoint's chain has ended established flows itself, unless it was told to leave them to others. Answers of a
   // workload to its host are not for the configured action to judge.
-  if (config.filterAllowAction === "RETURN") rules.push(rule(established(), COUNTER, verdict(RETURN)));
+  if (config.NftablesFilterAllowAction === "RETURN") rules.push(rule(established(), COUNTER, verdict(RETURN)));
   const action =
-    config.endpointToHostAction === "DROP"
+    config.DefaultEndpointToHostAction === "DROP"
       ? deny(LAYER, config)
-      : [COUNTER, verdict(config.endpointToHostAction === "ACCEPT" ? ACCEPT : RETURN)];
+      : [COUNTER, verdict(config.DefaultEndpointToHostAction === "ACCEPT" ? ACCEPT : RETURN)];
   rules.push(commented("Configured DefaultEndpointToHostAction", ...action));
   return chain(LAYER, CHAIN.workloadToHost, rules);
 }
@@ -147,8 +147,8 @@ export function outputChain(config: DataplaneConfig, topology: Topology, family:
 
 /** A service address that nobody has translated by now is not used: forwarding it would send it round in a loop. */
 export function cidrBlockChain(config: DataplaneConfig, topology: Topology, family: Family): ChainState {
-  const action = config.serviceLoopPrevention === "Reject" ? rejectStatements() : [COUNTER, verdict(DROP)];
-  const cidrs = config.serviceLoopPrevention === "Disabled" ? [] : topology.serviceCidrs;
+  const action = config.ServiceLoopPrevention === "Reject" ? rejectStatements() : [COUNTER, verdict(DROP)];
+  const cidrs = config.ServiceLoopPrevention === "Disabled" ? [] : topology.serviceCidrs;
   return chain(
     LAYER,
     CHAIN.cidrBlock,

@@ -30,7 +30,7 @@ export function flowOffloadRules(config: DataplaneConfig, family: Family): RuleS
     notInSet(address("dst", family), exceptions),
     { kind: "flow-offload", flowtable: FLOW_TABLE },
   ];
-  return config.interfacePrefixes.flatMap((prefix) => [
+  return config.InterfacePrefix.flatMap((prefix) => [
     rule(inInterfaces(prefix), ...statements),
     rule(outInterfaces(prefix), ...statements),
   ]);

@@ -69,7 +69,7 @@ export function natPostroutingChain(
 
 function natOutgoing(config: DataplaneConfig, family: Family, sets: SetLookup, hasVxlan: boolean): RuleState[] {
   const excluded: string[] = [POOL_SETS.all];
-  if (config.natOutgoingExclusions === "IPPoolsAndHostIPs") excluded.push(HOST_SETS.all);
+  if (config.NATOutgoingExclusions === "IPPoolsAndHostIPs") excluded.push(HOST_SETS.all);
   const outgoing: DataplaneRule = {
     action: "allow",
     ip_version: "ANY",
@@ -80,25 +80,25 @@ function natOutgoing(config: DataplaneConfig, family: Family, sets: SetLookup, h
   const matched = ruleMatch(outgoing, family, sets);
   if (matched === undefined) return [];
   const { before, condition } = matchBlocks(matched.groups, config.marks);
-  const wanted = [...condition, ...matched.statements, ...leavingBy(config.natInterface)];
-  const to = (ports: DataplaneConfig["natPorts"], ...more: readonly Statement[]): RuleState =>
+  const wanted = [...condition, ...matched.statements, ...leavingBy(config.IptablesNATOutgoingInterfaceFilter)];
+  const to = (ports: DataplaneConfig["NATPortRange"], ...more: readonly Statement[]): RuleState =>
     commented("NAT outgoing", ...wanted, ...more, COUNTER, translation(config, family, ports));
-  const { natPorts } = config;
+  const { NATPortRange } = config;
   // Ports are chosen where there are some.
-  if (natPorts !== undefined)
-    return [...before, to(natPorts, isProtocol("tcp")), to(natPorts, isProtocol("udp")), to(undefined)];
+  if (NATPortRange !== undefined)
+    return [...before, to(NATPortRange, isProtocol("tcp")), to(NATPortRange, isProtocol("udp")), to(undefined)];
   if (!hasVxlan) return [...before, to(undefined)];
   // An address of one's own leaves ports as they are: only VXLAN's is to be another.
-  const own = outgoingAddress(config, family) === undefined ? [] : [isPort("src", config.vxlanPort)];
+  const own = outgoingAddress(config, family) === undefined ? [] : [isPort("src", config.VXLANPort)];
   return [...before, to(portsBesideVxlan(config), isProtocol("udp"), ...own), to(undefined)];
 }
 
 /** What is set is an IPv4 address. */
 function outgoingAddress(config: DataplaneConfig, family: Family): string | undefined {
-  return family === 4 ? config.natAddress : undefined;
+  return family === 4 ? config.NATOutgoingAddress : undefined;
 }
 
-function translation(config: DataplaneConfig, family: Family, range: DataplaneConfig["natPorts"]): Statement {
+function translation(config: DataplaneConfig, family: Family, range: DataplaneConfig["NATPortRange"]): Statement {
   const ports = range === undefined ? {} : { ports: range };
   const address = outgoingAddress(config, family);
   return address === undefined

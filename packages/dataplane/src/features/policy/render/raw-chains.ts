@@ -65,7 +65,7 @@ export function rawPreroutingChain(config: DataplaneConfig, topology: Topology, 
 
 /** True where hosts encrypt what they send one another themselves. */
 export function marksPlainPackets(config: DataplaneConfig, family: Family): boolean {
-  return config.wireguardHostEncryption && config.wireguard[family];
+  return config.WireguardHostEncryptionEnabled && config.wireguard[family];
 }
 
 /**

@@ -25,7 +25,7 @@ const PROTOCOL = { name: "udp" } as const;
 
 /** Tunnel packets between hosts. */
 function tunnelPackets(config: DataplaneConfig): Statement[] {
-  return [equals(meta("l4proto"), "udp"), equals(port("dst"), config.vxlanPort)];
+  return [equals(meta("l4proto"), "udp"), equals(port("dst"), config.VXLANPort)];
 }
 
 /** Conntrack has no use for packets that only carry others, and would hold one flow for each of theirs. */
@@ -86,8 +86,8 @@ export function vxlanOutput(config: DataplaneConfig, family: Family, sets: SetLo
   return allowTunnel(to, `IPv${family} VXLAN packets to allowed hosts`, config, family, sets);
 }
 
-function vxlanMatch({ vxlanPort }: DataplaneConfig): Partial<DataplaneRule> {
-  return { protocol: PROTOCOL, dst_ports: [{ first: vxlanPort, last: vxlanPort }] };
+function vxlanMatch({ VXLANPort }: DataplaneConfig): Partial<DataplaneRule> {
+  return { protocol: PROTOCOL, dst_ports: [{ first: VXLANPort, last: VXLANPort }] };
 }
 
 /** Packets of WireGuard to this host: whoever sends them has to have a key. */
@@ -159,12 +159,12 @@ export function tunnelMasquerade(device: string, config: DataplaneConfig, hasVxl
  * Ports for the source of translated UDP packets where there is VXLAN, the wider range beside its own: the answer to one from VXLAN's own port would be
  * taken for a packet of the tunnel, and neither be tracked nor come in.
  */
-export function portsBesideVxlan({ vxlanPort }: DataplaneConfig): { readonly first: number; readonly last: number } {
-  const above = HIGHEST_PORT - vxlanPort;
-  const below = vxlanPort - LOWEST_PORT;
+export function portsBesideVxlan({ VXLANPort }: DataplaneConfig): { readonly first: number; readonly last: number } {
+  const above = HIGHEST_PORT - VXLANPort;
+  const below = VXLANPort - LOWEST_PORT;
   return above >= below
-    ? { first: Math.max(LOWEST_PORT, vxlanPort + 1), last: HIGHEST_PORT }
-    : { first: LOWEST_PORT, last: vxlanPort - 1 };
+    ? { first: Math.max(LOWEST_PORT, VXLANPort + 1), last: HIGHEST_PORT }
+    : { first: LOWEST_PORT, last: VXLANPort - 1 };
 }
 
 /** True for this host's own address in the tunnel of IP in IP, which the graph tells as a route. IPv4 only. */

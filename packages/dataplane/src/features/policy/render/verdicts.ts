@@ -8,7 +8,7 @@ import { ACCEPT, COUNTER, DROP, RETURN, setMark, verdict } from "./statements.ts
  * Where the setting says RETURN, the verdict is left to the rules after ours; the accept bit tells our own later hooks.
  */
 export function allow(layer: Layer, config: DataplaneConfig): Statement[] {
-  const action = layer === "mangle" ? config.mangleAllowAction : config.filterAllowAction;
+  const action = layer === "mangle" ? config.NftablesMangleAllowAction : config.NftablesFilterAllowAction;
   if (layer === "raw" || action === "ACCEPT") return [COUNTER, verdict(ACCEPT)];
   return [COUNTER, setMark(config.marks.accept), verdict(RETURN)];
 }
@@ -18,6 +18,6 @@ export function allow(layer: Layer, config: DataplaneConfig): Statement[] {
  * raw the sender's address is not to be trusted.
  */
 export function deny(layer: Layer, config: DataplaneConfig): Statement[] {
-  if (layer !== "filter" || config.denyAction === "DROP") return [COUNTER, verdict(DROP)];
+  if (layer !== "filter" || config.NftablesFilterDenyAction === "DROP") return [COUNTER, verdict(DROP)];
   return [COUNTER, { kind: "reject", with: "icmpx-port-unreachable" }];
 }

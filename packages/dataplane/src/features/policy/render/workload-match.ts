@@ -51,15 +51,15 @@ export function isNotPodBridge(side: PacketSide): Statement {
  */
 export function workloadMatches(
   side: PacketSide,
-  { interfacePrefixes }: DataplaneConfig,
+  { InterfacePrefix }: DataplaneConfig,
   { discoveredPods }: Pick<Topology, "discoveredPods">,
   family: Family,
 ): Statement[][] {
   const name = interfaceOn(side);
-  const byPrefix = interfacePrefixes.map((prefix) => [match(name, "==", { kind: "prefix", prefix })]);
+  const byPrefix = InterfacePrefix.map((prefix) => [match(name, "==", { kind: "prefix", prefix })]);
   if (!discoveredPods) return byPrefix;
   const byAddress = [
-    ...interfacePrefixes.map((prefix) => match(name, "!=", { kind: "prefix", prefix })),
+    ...InterfacePrefix.map((prefix) => match(name, "!=", { kind: "prefix", prefix })),
     notInSet(name, POD_SETS.classified),
     inSet(addressOn(side, family), POD_SETS.cidrs),
   ];

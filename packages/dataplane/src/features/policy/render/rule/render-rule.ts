@@ -77,11 +77,11 @@ function actionStatements(rule: DataplaneRule, { config, layer, owner }: RuleCon
       return deny(layer, config);
     case "log":
       return [
-        ...(config.logRateLimit === undefined
+        ...(config.LogActionRateLimit === undefined
           ? []
-          : [{ kind: "limit", ...config.logRateLimit, burst: config.logBurst, over: false } as const]),
+          : [{ kind: "limit", ...config.LogActionRateLimit, burst: config.logBurst, over: false } as const]),
         COUNTER,
-        { kind: "log", prefix: logPrefix(config.logPrefix, owner), level: "info" },
+        { kind: "log", prefix: logPrefix(config.LogPrefix, owner), level: "info" },
       ];
     default:
       return unreachable(rule.action);
