@@ -97,6 +97,7 @@ spec:
                       timeout:
                         type: string
                         pattern: "^([0-9]+(\\.[0-9]+)?(ns|us|µs|ms|s|m|h)|0)*$"
+                    x-kubernetes-preserve-unknown-fields: true
                     required:
                       - name
                       - timeout
@@ -172,6 +173,7 @@ spec:
                         maximum: 65535
                       net:
                         type: string
+                    x-kubernetes-preserve-unknown-fields: true
                     required:
                       - port
                 failsafeOutboundHostPorts:
@@ -189,6 +191,7 @@ spec:
                         maximum: 65535
                       net:
                         type: string
+                    x-kubernetes-preserve-unknown-fields: true
                     required:
                       - port
                 metadataAddr:
@@ -273,6 +276,7 @@ spec:
                       format: int64
                       minimum: 1
                       maximum: 250
+                  x-kubernetes-preserve-unknown-fields: true
                   required:
                     - min
                     - max
@@ -294,6 +298,7 @@ spec:
                         format: int64
                         minimum: 1
                         maximum: 4294967295
+                    x-kubernetes-preserve-unknown-fields: true
                     required:
                       - min
                       - max
@@ -450,6 +455,7 @@ spec:
                       type: string
                     icmpTimeout:
                       type: string
+                  x-kubernetes-preserve-unknown-fields: true
                 bpfDSROptoutCIDRs:
                   type: array
                   items:

@@ -80,7 +80,13 @@ export function objectField<Name extends string>(
   const codecs = Object.entries<FieldCodec>(properties);
   const schemas = Object.fromEntries(codecs.map(([name, { schema }]) => [name, schema]));
   return {
-    schema: { type: "object", properties: schemas, ...(required.length > 0 && { required }) },
+    // Pruning a misspelled field, such as the `net` of a failsafe port, would widen the setting unnoticed.
+    schema: {
+      type: "object",
+      properties: schemas,
+      "x-kubernetes-preserve-unknown-fields": true,
+      ...(required.length > 0 && { required }),
+    },
     toText(value) {
       const given = new Map(entriesOf(value));
       for (const name of given.keys()) if (!Object.hasOwn(properties, name)) invalid(`has the unknown field "${name}"`);

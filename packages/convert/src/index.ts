@@ -2,7 +2,6 @@ export { type Converted, convertResources } from "./store/convert-resources.ts";
 export { type ConversionOptions, toItem } from "./boundary/datastore.ts";
 export { createWireValidator } from "./boundary/wire.ts";
 export type { ConvertedItem, ItemKey } from "./item/item.ts";
-export { DATASTORE_KINDS, type DatastoreKind, isOptionalKind } from "./item/kind.ts";
 export { boundedProblems, formatProblem, type Problem, problemOf, type SourcePosition } from "./item/problem.ts";
 export { type ManifestResource, type ResourceId, resourceIdOf, type ResourceType } from "./item/resource.ts";
 export { convertMigration } from "./kubernetes/live-migration.ts";

@@ -8,15 +8,8 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { felixParametersOf } from "@bulrush/config";
-import {
-  type ConvertedItem,
-  converterOf,
-  convertResources,
-  DATASTORE_KINDS,
-  KeyTracker,
-  toItem,
-} from "@bulrush/convert";
-import { type Resource, validateResource, validateV1 } from "@bulrush/model";
+import { type ConvertedItem, converterOf, convertResources, KeyTracker, toItem } from "@bulrush/convert";
+import { DATASTORE_KINDS, type Resource, validateResource, validateV1 } from "@bulrush/model";
 import { withWriteDefaults } from "./api/write-defaults.ts";
 import { keyOf } from "./drivers/etcd/key-layout.ts";
 import { readItem } from "./drivers/etcd/read-item.ts";

@@ -1,4 +1,13 @@
-export { errorAt, type FieldPath, formatIssue, formatPath, isBlocking, type Issue, warningAt } from "./issue.ts";
+export {
+  errorAt,
+  type FieldPath,
+  formatIssue,
+  formatPath,
+  isBlocking,
+  isWithin,
+  type Issue,
+  warningAt,
+} from "./issue.ts";
 export { formatValue, plainValue, valueFromPlain } from "./v1/json.ts";
 export type {
   BlockAffinityKey,

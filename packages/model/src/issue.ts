@@ -41,3 +41,8 @@ export function formatPath(path: FieldPath): string {
 export function formatIssue({ path, message }: Issue): string {
   return path.length === 0 ? message : `${formatPath(path)}: ${message}`;
 }
+
+/** Whether `path` is `parent` or a field below it. */
+export function isWithin(path: FieldPath, parent: FieldPath): boolean {
+  return parent.every((part, index) => path[index] === part);
+}

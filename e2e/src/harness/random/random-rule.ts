@@ -1,4 +1,4 @@
-import type { EntityRule, PortSpec, RuleSpec } from "@bulrush/model";
+import type { EntityRule, Port, RuleSpec } from "@bulrush/model";
 import type { Choices } from "@bulrush/testkit";
 import { definedFields } from "./defined-fields.ts";
 import { randomAccountSelector, randomNamespaceSelector, randomSelector } from "./random-selector.ts";
@@ -45,8 +45,8 @@ export function randomRule(choices: Choices, place: RulePlace): RuleSpec {
     definedFields({ type: choices.pick([0, 8, 128, 129]), code: choices.maybe(0.5, () => choices.below(2)) }) as {
       type: number;
     };
-  return definedFields({
-    action: choices.pick(["Allow", "Allow", "Allow", "Deny", "Deny", "Pass", "Log"] as const),
+  const action = choices.pick(["Allow", "Allow", "Allow", "Deny", "Deny", "Pass", "Log"] as const);
+  const conditions = definedFields({
     ipVersion: choices.maybe(0.08, () => family),
     protocol,
     notProtocol: choices.maybe(0.08, () => choices.pick([...PORT_PROTOCOLS, ...OTHER_PROTOCOLS])),
@@ -56,6 +56,7 @@ export function randomRule(choices: Choices, place: RulePlace): RuleSpec {
     destination: choices.maybe(0.75, () => randomSide(choices, { role: "destination", place, family, ports })),
     metadata: choices.maybe(0.05, () => ({ annotations: { why: 'it\'s "so"; \u00e9 {x}' } })),
   });
+  return { action, ...conditions };
 }
 
 function randomSide(choices: Choices, context: SideContext): EntityRule {
@@ -86,10 +87,10 @@ function randomSide(choices: Choices, context: SideContext): EntityRule {
   });
 }
 
-function randomPorts(choices: Choices, role: SideContext["role"], mayBeNumeric: boolean): PortSpec[] {
+function randomPorts(choices: Choices, role: SideContext["role"], mayBeNumeric: boolean): Port[] {
   const names = choices.some([...PORT_NAMES, UNUSED_PORT_NAME], mayBeNumeric ? 0 : 1, 2);
   if (!mayBeNumeric) return names;
-  const numbers: PortSpec[] =
+  const numbers: Port[] =
     role === "destination"
       ? choices.some([80, 81, 8080, "80:81", "81:9000", "1:65535", 443], 1, 3)
       : choices.some(

@@ -11,8 +11,7 @@ import {
   type WatchEvent,
   type WatchStream,
 } from "@bulrush/datastore";
-import type { DatastoreKind } from "@bulrush/convert";
-import type { Resource } from "@bulrush/model";
+import type { DatastoreKind, Resource } from "@bulrush/model";
 
 const LIMIT_MS = 120_000;
 const context = { clock: systemClock({ keepAlive: true }) };

@@ -1,7 +1,11 @@
 import { messageOf } from "@bulrush/base";
+import { failClosedPolicy } from "../fail-closed/policy.ts";
+import { dropInvalidFields, RECOVERY } from "../fail-closed/recovery.ts";
+import type { ConvertedItem, ItemKey } from "../item/item.ts";
 import {
   applyDefaults,
   CALICO_V3,
+  type DatastoreKind,
   errorAt,
   type FieldPath,
   isBlocking,
@@ -12,10 +16,6 @@ import {
   type Resource,
   validateResource,
 } from "@bulrush/model";
-import { failClosedPolicy } from "../fail-closed/policy.ts";
-import { dropInvalidFields, RECOVERY } from "../fail-closed/recovery.ts";
-import type { ConvertedItem, ItemKey } from "../item/item.ts";
-import { DATASTORE_KINDS, type DatastoreKind } from "../item/kind.ts";
 import { convertClusterNetworkPolicy, hasTierAndSubject } from "../kubernetes/cluster-network-policy.ts";
 import { convertKubernetesPolicy } from "../kubernetes/network-policy.ts";
 import { convertKubernetesNode } from "../kubernetes/node.ts";
@@ -32,7 +32,6 @@ export interface ConversionOptions {
 
 /** How a resource is listed as an item. */
 interface Mapping {
-  readonly kind: DatastoreKind;
   /** The item's name, or undefined to leave the resource out. Runs before validation. Default: the resource's name. */
   readonly name?: (resource: Resource) => string | undefined;
   /** Converts a validated resource to v3. The issues concern data encoded in annotations. Default: no conversion. */
@@ -44,29 +43,19 @@ interface Mapping {
 
 const KUBERNETES_MAPPINGS: Readonly<Record<string, Mapping>> = {
   Pod: {
-    kind: "WorkloadEndpoint",
     name: (pod) => (isVisiblePod(pod as PodResource) ? podEndpointName(pod as PodResource) : undefined),
     toV3: (pod, options) => convertPod(pod as PodResource, options),
   },
-  Node: { kind: "Node", toV3: (node, options) => convertKubernetesNode(node as KubernetesNodeResource, options) },
-  Namespace: { kind: "Profile", name: profileName, toV3: (namespace) => ({ resource: convertNamespace(namespace) }) },
+  Node: { toV3: (node, options) => convertKubernetesNode(node as KubernetesNodeResource, options) },
+  Namespace: { name: profileName, toV3: (namespace) => ({ resource: convertNamespace(namespace) }) },
   ServiceAccount: {
-    kind: "Profile",
     name: profileName,
     toV3: (account) => ({ resource: convertServiceAccount(account) }),
   },
-  NetworkPolicy: { kind: "KubernetesNetworkPolicy", toV3: (policy) => ({ resource: convertKubernetesPolicy(policy) }) },
+  NetworkPolicy: { toV3: (policy) => ({ resource: convertKubernetesPolicy(policy) }) },
   ClusterNetworkPolicy: {
-    kind: "KubernetesClusterNetworkPolicy",
     toV3: (policy) => ({ resource: convertClusterNetworkPolicy(policy) }),
   },
-  Service: { kind: "KubernetesService" },
-  EndpointSlice: { kind: "KubernetesEndpointSlice" },
-};
-
-const CALICO_MAPPINGS: Readonly<Record<string, Mapping>> = {
-  ...Object.fromEntries(DATASTORE_KINDS.map((kind) => [kind, { kind }])),
-  IPAMConfiguration: { kind: "IPAMConfig" },
 };
 
 /**
@@ -77,9 +66,10 @@ const CALICO_MAPPINGS: Readonly<Record<string, Mapping>> = {
  */
 export function toItem(resource: Resource, options: ConversionOptions = {}): ConvertedItem | undefined {
   const facts = kindFacts(resource.apiVersion, resource.kind);
-  const mapping = facts && (facts.apiVersion === CALICO_V3 ? CALICO_MAPPINGS : KUBERNETES_MAPPINGS)[resource.kind];
-  if (mapping === undefined) return undefined;
-  const { kind, toV3 } = mapping;
+  if (facts === undefined) return undefined;
+  const kind = facts.listedAs;
+  const mapping = (facts.apiVersion === CALICO_V3 ? undefined : KUBERNETES_MAPPINGS[facts.kind]) ?? {};
+  const { toV3 } = mapping;
   const subject = { kind: resource.kind, namespace: resource.metadata.namespace ?? "", name: resource.metadata.name };
   const namespace = kind === "Profile" ? "" : subject.namespace;
   let name: string | undefined = subject.name;

@@ -1,4 +1,9 @@
+import { V1_SYNTAX } from "../fail-closed/policy-syntax.ts";
+import { failClosedPolicy } from "../fail-closed/policy.ts";
+import type { FindInvalid } from "../fail-closed/prune.ts";
+import { dropInvalidFields, keepsLastGood, RECOVERY, type Validity } from "../fail-closed/recovery.ts";
 import {
+  type DatastoreKind,
   type Issue,
   type Key,
   namespaceTerm,
@@ -8,11 +13,6 @@ import {
   validateV1,
   type Value,
 } from "@bulrush/model";
-import { V1_SYNTAX } from "../fail-closed/policy-syntax.ts";
-import { failClosedPolicy } from "../fail-closed/policy.ts";
-import type { FindInvalid } from "../fail-closed/prune.ts";
-import { dropInvalidFields, keepsLastGood, RECOVERY, type Validity } from "../fail-closed/recovery.ts";
-import type { DatastoreKind } from "../item/kind.ts";
 import { podSelectorText } from "../kubernetes/label-selector.ts";
 
 /** Receives each invalid update, its first issues, and what was forwarded instead. */

@@ -1,5 +1,4 @@
-import type { FieldPath } from "@bulrush/model";
-import type { DatastoreKind } from "../item/kind.ts";
+import type { DatastoreKind, FieldPath } from "@bulrush/model";
 import { CALICO_SYNTAX, CLUSTER_SYNTAX, KUBERNETES_SYNTAX, type PolicySyntax } from "./policy-syntax.ts";
 import { type FindInvalid, prune } from "./prune.ts";
 

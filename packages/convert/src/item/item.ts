@@ -1,5 +1,4 @@
-import type { Issue, Resource } from "@bulrush/model";
-import type { DatastoreKind } from "./kind.ts";
+import type { DatastoreKind, Issue, Resource } from "@bulrush/model";
 
 /** Identifies an item. `namespace` is empty for cluster-scoped kinds. */
 export interface ItemKey {

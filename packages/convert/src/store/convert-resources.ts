@@ -1,7 +1,6 @@
 import { compareStrings } from "@bulrush/base";
-import { type Resource, type Update, validateResource } from "@bulrush/model";
 import { type ConversionOptions, toItem } from "../boundary/datastore.ts";
-import type { DatastoreKind } from "../item/kind.ts";
+import { type DatastoreKind, type Resource, type Update, validateResource } from "@bulrush/model";
 import { type Problem, problemOf } from "../item/problem.ts";
 import { type ManifestResource, type PlacedResource, resourceIdOf } from "../item/resource.ts";
 import { converterOf } from "../v1/converters.ts";

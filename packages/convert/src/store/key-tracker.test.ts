@@ -1,8 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { errorAt, type Policy, type Update } from "@bulrush/model";
 import type { ItemKey } from "../item/item.ts";
-import type { DatastoreKind } from "../item/kind.ts";
+import { type DatastoreKind, errorAt, type Policy, type Update } from "@bulrush/model";
 import { run, type Stored, tracker } from "../testing/harness.ts";
 import type { KeyTracker } from "./key-tracker.ts";
 

@@ -1,7 +1,14 @@
 import assert from "node:assert/strict";
-import { CALICO_V3, formatPath, type Issue, plainValue, type Resource, validateV1 } from "@bulrush/model";
 import { toItem } from "../boundary/datastore.ts";
-import type { DatastoreKind } from "../item/kind.ts";
+import {
+  CALICO_V3,
+  type DatastoreKind,
+  formatPath,
+  type Issue,
+  plainValue,
+  type Resource,
+  validateV1,
+} from "@bulrush/model";
 import { KeyTracker, type TrackedChange } from "../store/key-tracker.ts";
 import { converterOf } from "../v1/converters.ts";
 

@@ -1,4 +1,4 @@
-import type { DatastoreKind } from "../item/kind.ts";
+import type { DatastoreKind } from "@bulrush/model";
 import { convertKubernetesPolicy } from "../kubernetes/network-policy.ts";
 import { convertClusterInformation, convertFelixConfiguration } from "./config.ts";
 import { type Converter, passThrough } from "./converter.ts";

@@ -1,8 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { isBlocking, type Policy, type PolicyKind, type Rule } from "@bulrush/model";
 import fc from "fast-check";
-import type { DatastoreKind } from "../item/kind.ts";
+import { type DatastoreKind, isBlocking, type Policy, type PolicyKind, type Rule } from "@bulrush/model";
 import { fieldsOf, run as store, tracker } from "../testing/harness.ts";
 
 interface Outcome {

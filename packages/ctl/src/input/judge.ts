@@ -1,13 +1,7 @@
-import type { ManifestResource, Problem } from "@bulrush/convert";
+import { type ManifestResource, type Problem, problemOf, resourceIdOf } from "@bulrush/convert";
 import { formatPath } from "@bulrush/model";
 import { lint } from "../lint/lint.ts";
-import type { Warning, WarningCode } from "../lint/warning.ts";
 import type { ManifestInput } from "./manifests.ts";
-
-/** A problem with the code of a warning. */
-interface CodedProblem extends Problem {
-  readonly code?: WarningCode;
-}
 
 /** One thing that is wrong, as printed. */
 interface Complaint {
@@ -15,7 +9,7 @@ interface Complaint {
   readonly path: string;
   readonly message: string;
   /** Of a warning about what is legal: see the README. */
-  readonly code?: WarningCode;
+  readonly code?: string;
 }
 
 /** What is to be said about one resource. */
@@ -37,7 +31,7 @@ export interface Judged {
   /** Every resource once, in their order; then what belongs to none (an unreadable file, a second definition). */
   readonly judgements: readonly Judgement[];
   /** The same as a list for people. */
-  readonly problems: readonly CodedProblem[];
+  readonly problems: readonly Problem[];
 }
 
 /** Groups the problems found by loading and conversion by resource, and adds lint warnings for valid resources. */
@@ -49,7 +43,7 @@ export function judgeManifests({ resources, updates, problems }: ManifestInput):
     ({ source, kind, namespace, name }) => nameIn(source, kind, namespace, name),
   );
   const rest = new Set(problems);
-  const byEntry = new Map<ManifestResource, CodedProblem[]>();
+  const byEntry = new Map<ManifestResource, Problem[]>();
   for (const entry of resources) {
     // Positions are made one per resource and handed on: the same object means the same resource.
     const { kind, metadata } = entry.resource;
@@ -59,7 +53,10 @@ export function judgeManifests({ resources, updates, problems }: ManifestInput):
     byEntry.set(entry, found);
   }
   const good = resources.filter((entry) => !byEntry.get(entry)?.some(({ severity }) => severity === "error"));
-  for (const warning of lint(good, updates)) byEntry.get(warning.entry)?.push(asProblem(warning));
+  for (const { entry, ...warning } of lint(good, updates))
+    byEntry
+      .get(entry)
+      ?.push(problemOf(resourceIdOf(entry.resource), { ...warning, severity: "warning" }, entry.source));
   const judgements = [...byEntry].map(([{ resource, source }, own]) => {
     const { kind, metadata } = resource;
     return judgement({ kind, namespace: metadata.namespace ?? "", name: metadata.name }, own, source);
@@ -71,21 +68,6 @@ export function judgeManifests({ resources, updates, problems }: ManifestInput):
   return { judgements, problems: [...[...byEntry.values()].flat(), ...rest] };
 }
 
-function asProblem({ code, entry, field, message }: Warning): CodedProblem {
-  const { kind, metadata } = entry.resource;
-  const { namespace, name } = metadata;
-  return {
-    severity: "warning",
-    code,
-    message,
-    source: entry.source,
-    kind,
-    ...(namespace !== undefined && { namespace }),
-    name,
-    path: field.match(/[^.[\]]+/g)?.map((part) => (/^\d+$/.test(part) ? Number(part) : part)) ?? [],
-  };
-}
-
 /** A resource by its name, in the document that it stands in. */
 function nameIn(source: Problem["source"], kind = "", namespace = "", name = ""): string {
   return JSON.stringify([source?.file, source?.document, kind, namespace, name]);
@@ -93,7 +75,7 @@ function nameIn(source: Problem["source"], kind = "", namespace = "", name = "")
 
 function judgement(
   subject: Pick<Judgement, "kind" | "namespace" | "name">,
-  problems: readonly CodedProblem[],
+  problems: readonly Problem[],
   source: Problem["source"],
 ): Judgement {
   const of = (severity: Problem["severity"]): Complaint[] =>

@@ -49,8 +49,9 @@ export async function readManifestsOf(paths: readonly string[], io: CommandIo): 
  */
 export function unreadText(problems: readonly Problem[]): string | undefined {
   const bad = new Set<string>();
-  for (const { severity, source, kind, namespace, name } of problems)
-    if (severity === "error") bad.add(JSON.stringify([source?.file, source?.document, kind, namespace, name]));
+  for (const { severity, enforceable, source, kind, namespace, name } of problems)
+    if (severity === "error" && !enforceable)
+      bad.add(JSON.stringify([source?.file, source?.document, kind, namespace, name]));
   if (bad.size === 0) return undefined;
   return `${bad.size} resource${bad.size === 1 ? "" : "s"} cannot be read`;
 }
@@ -63,10 +64,7 @@ export async function readManifestsAloud(path: string, io: CommandIo): Promise<M
 }
 
 /** One line a problem on standard error, with the code of a warning that has one. */
-export async function reportProblems(
-  problems: readonly (Problem & { readonly code?: string })[],
-  io: CommandIo,
-): Promise<void> {
+export async function reportProblems(problems: readonly Problem[], io: CommandIo): Promise<void> {
   for (const problem of problems) {
     const label = problem.severity === "error" ? io.err.style("red", "error:") : io.err.style("yellow", "warning:");
     const code = problem.code === undefined ? "" : io.err.style("dim", ` [${problem.code}]`);

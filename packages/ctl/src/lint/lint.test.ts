@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { loadManifests } from "@bulrush/datastore/manifests";
 import { convertResources } from "@bulrush/convert";
-import { validateResource } from "@bulrush/model";
+import { formatPath, validateResource } from "@bulrush/model";
 import { lint } from "./lint.ts";
 import { allow, gnp, knp, np, pod, PODS, WEB } from "./testing/manifests.ts";
 import { NETWORK_ROWS } from "./testing/network-rows.ts";
@@ -14,7 +14,7 @@ import { type Warning, WARNING_CODES } from "./warning.ts";
 
 /** "code field" of each warning. */
 async function warningsOf(objects: readonly object[]): Promise<string[]> {
-  return (await lintOf(objects)).map(({ code, field }) => `${code} ${field}`);
+  return (await lintOf(objects)).map(({ code, path }) => `${code} ${formatPath(path)}`);
 }
 
 async function messagesOf(objects: readonly object[]): Promise<string[]> {

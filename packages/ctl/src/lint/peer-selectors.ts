@@ -1,5 +1,5 @@
+import { type FieldPath, isObject, type JsonObject, type Policy, type Resource } from "@bulrush/model";
 import { convertResources } from "@bulrush/convert";
-import { isObject, type JsonObject, type Policy, type Resource } from "@bulrush/model";
 import { ruleProbe } from "../input/rule-probe.ts";
 import type { Direction, PolicyView } from "./policy-view.ts";
 
@@ -7,8 +7,7 @@ import type { Direction, PolicyView } from "./policy-view.ts";
 export interface PeerSelector {
   readonly policy: PolicyView;
   readonly direction: Direction;
-  /** `spec.ingress[0].source.selector`, `spec.ingress[0].from[1]`. */
-  readonly field: string;
+  readonly path: FieldPath;
   /** As the graph has it. */
   readonly selector: string;
 }
@@ -24,7 +23,7 @@ const SELECTING_FIELDS = ["selector", "namespaceSelector", "serviceAccounts"] as
 function calicoSelectors(policy: PolicyView): readonly PeerSelector[] {
   const found: PeerSelector[] = [];
   for (const { direction, rules } of policy.directions) {
-    for (const { field, written, v1 } of rules) {
+    for (const { path, written, v1 } of rules) {
       const [rule] = v1;
       if (rule === undefined) continue;
       for (const [side, selector] of [
@@ -34,7 +33,7 @@ function calicoSelectors(policy: PolicyView): readonly PeerSelector[] {
         const entity = written[side];
         if (selector === undefined || selector === "" || !isObject(entity)) continue;
         const name = SELECTING_FIELDS.find((one) => entity[one] !== undefined && entity[one] !== "");
-        if (name !== undefined) found.push({ policy, direction, field: `${field}.${side}.${name}`, selector });
+        if (name !== undefined) found.push({ policy, direction, path: [...path, side, name], selector });
       }
     }
   }
@@ -51,12 +50,12 @@ function kubernetesSelectors(policies: readonly PolicyView[]): readonly PeerSele
   for (const policy of policies) {
     for (const { direction, rules } of policy.directions) {
       const peersField = direction === "ingress" ? "from" : "to";
-      for (const { field, written } of rules) {
+      for (const { path, written } of rules) {
         const peers = Array.isArray(written[peersField]) ? (written[peersField] as unknown[]) : [];
         for (const [i, peer] of peers.entries()) {
           if (!isObject(peer) || !selects(peer)) continue;
           const name = `probe-${probes.length}`;
-          places.set(name, { policy, direction, field: `${field}.${peersField}[${i}]` });
+          places.set(name, { policy, direction, path: [...path, peersField, i] });
           probes.push(ruleProbe(policy.entry.resource, name, direction, { ...written, [peersField]: [peer] }));
         }
       }

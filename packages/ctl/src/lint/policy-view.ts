@@ -1,5 +1,5 @@
-import type { ManifestResource } from "@bulrush/convert";
 import {
+  type FieldPath,
   formatKey,
   isObject,
   type JsonObject,
@@ -9,6 +9,7 @@ import {
   type Rule,
   type Update,
 } from "@bulrush/model";
+import type { ManifestResource } from "@bulrush/convert";
 import { isCalicoKind, policyKeyOf } from "../input/policy-kinds.ts";
 
 export type Direction = "ingress" | "egress";
@@ -17,7 +18,7 @@ export const DIRECTIONS: readonly Direction[] = ["ingress", "egress"];
 /** A rule as its author wrote it, and what it becomes. */
 export interface RuleView {
   /** "spec.ingress[0]". */
-  readonly field: string;
+  readonly path: FieldPath;
   readonly written: JsonObject;
   /** One for a Calico rule; any number for one of Kubernetes. */
   readonly v1: readonly Rule[];
@@ -67,7 +68,7 @@ function directionView(direction: Direction, spec: JsonObject, v1: Policy, isCal
     direction,
     isTyped: types.length === 0 || types.includes(direction),
     rules: written.map((rule, i) => ({
-      field: `spec.${direction}[${i}]`,
+      path: ["spec", direction, i],
       written: isObject(rule) ? rule : {},
       v1: isCalico ? converted.slice(i, i + 1) : [],
     })),
@@ -77,9 +78,9 @@ function directionView(direction: Direction, spec: JsonObject, v1: Policy, isCal
 /** True for a rule that every packet matches. */
 export function isUnconditional(rule: Rule): boolean {
   return Object.entries(rule).every(
-    ([field, value]) =>
-      field === "action" ||
-      field === "metadata" ||
+    ([name, value]) =>
+      name === "action" ||
+      name === "metadata" ||
       value === undefined ||
       value === null ||
       value === "" ||

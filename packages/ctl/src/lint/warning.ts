@@ -1,3 +1,4 @@
+import type { Issue } from "@bulrush/model";
 import type { ManifestResource } from "@bulrush/convert";
 
 /** Every warning about what is legal and surely not meant. A code keeps its meaning; the README has the same list. */
@@ -50,10 +51,7 @@ export const WARNING_CODES = [
 export type WarningCode = (typeof WARNING_CODES)[number];
 
 /** One thing that is surely not meant. */
-export interface Warning {
+export interface Warning extends Pick<Issue, "path" | "message"> {
   readonly code: WarningCode;
   readonly entry: ManifestResource;
-  /** Dotted path with indexes. */
-  readonly field: string;
-  readonly message: string;
 }

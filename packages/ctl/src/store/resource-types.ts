@@ -3,33 +3,11 @@ import type { ResourceType } from "@bulrush/convert";
 import { CALICO_V3, type KindFacts, KINDS } from "@bulrush/model";
 import { usageError } from "../errors.ts";
 
-/** What calicoctl's and kubectl's users type. */
-const SHORT: Readonly<Record<string, string>> = {
-  policy: "networkpolicies",
-  policies: "networkpolicies",
-  np: "networkpolicies",
-  gnp: "globalnetworkpolicies",
-  snp: "stagednetworkpolicies",
-  sgnp: "stagedglobalnetworkpolicies",
-  sknp: "stagedkubernetesnetworkpolicies",
-  knp: "networkpolicies.networking.k8s.io",
-  cnp: "clusternetworkpolicies",
-  netset: "networksets",
-  gns: "globalnetworksets",
-  globalnetset: "globalnetworksets",
-  hep: "hostendpoints",
-  wep: "workloadendpoints",
-  pool: "ippools",
-  felixconfig: "felixconfigurations",
-  bgpconfig: "bgpconfigurations",
-  clusterinfo: "clusterinformations",
-  kubecontrollersconfig: "kubecontrollersconfigurations",
-  ns: "namespaces",
-  no: "nodes",
-  po: "pods",
-  sa: "serviceaccounts",
-  svc: "services",
-};
+const SHORT_NAMES: ReadonlyMap<string, KindFacts> = new Map(
+  KINDS.flatMap((facts) =>
+    [...(facts.aliases ?? []), ...(facts.crd?.shortNames ?? [])].map((name) => [name, facts] as const),
+  ),
+);
 
 /** "networking.k8s.io" of "networking.k8s.io/v1"; the core group is called by its version. */
 function groupOf({ apiVersion }: ResourceType): string {
@@ -58,7 +36,9 @@ export function parseTypes(text: string): readonly KindFacts[] {
 
 function parseType(text: string): KindFacts {
   const given = text.toLowerCase();
-  const [name = "", ...group] = (SHORT[given] ?? given).split(".");
+  const abbreviated = SHORT_NAMES.get(given);
+  if (abbreviated !== undefined) return abbreviated;
+  const [name = "", ...group] = given.split(".");
   const wanted = group.join(".");
   const named = KINDS.filter(({ plural, kind }) => plural === name || kind.toLowerCase() === name);
   const facts = named.find(
@@ -69,7 +49,7 @@ function parseType(text: string): KindFacts {
     throw usageError(`"${text}" is in no group "${wanted}"; there is ${named.map(typeName).join(" and ")}`);
   const near = nearestName(name, [
     ...KINDS.flatMap(({ plural, kind }) => [plural, kind.toLowerCase()]),
-    ...Object.keys(SHORT),
+    ...SHORT_NAMES.keys(),
   ]);
   throw usageError(`Unknown kind "${text}"${near === undefined ? "" : `; did you mean ${near}?`}`);
 }

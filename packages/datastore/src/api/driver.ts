@@ -1,4 +1,5 @@
-import type { ConvertedItem, DatastoreKind, ItemKey, Problem, SourcePosition } from "@bulrush/convert";
+import type { ConvertedItem, ItemKey, Problem, SourcePosition } from "@bulrush/convert";
+import type { DatastoreKind } from "@bulrush/model";
 
 /** A stored resource as a driver lists it. Drivers must create it with `toItem`, because nothing validates it later. */
 export interface Item extends ConvertedItem {

@@ -1,5 +1,5 @@
 import type { Clock } from "@bulrush/base";
-import type { DatastoreKind } from "@bulrush/convert";
+import type { DatastoreKind } from "@bulrush/model";
 import type { DatastoreDriver } from "../api/driver.ts";
 import { datastoreCodeOf } from "../api/errors.ts";
 import { PROBE_AFTER_MS, PROBE_TIMEOUT_MS } from "./timing.ts";

@@ -1,5 +1,5 @@
 import type { Clock } from "@bulrush/base";
-import type { DatastoreKind } from "@bulrush/convert";
+import type { DatastoreKind } from "@bulrush/model";
 import type { DatastoreErrorCode } from "../api/errors.ts";
 import type { DatastoreLogger } from "../api/logger.ts";
 import { ROUTINE_ERROR_GRACE_MS } from "./timing.ts";

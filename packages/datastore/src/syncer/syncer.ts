@@ -1,6 +1,6 @@
 import { assert, BoundedQueue, type Clock } from "@bulrush/base";
-import type { DatastoreKind, Problem } from "@bulrush/convert";
-import type { SyncerCallbacks, SyncerType, SyncStatus } from "@bulrush/model";
+import type { Problem } from "@bulrush/convert";
+import type { DatastoreKind, SyncerCallbacks, SyncerType, SyncStatus } from "@bulrush/model";
 import type { DatastoreDriver } from "../api/driver.ts";
 import type { DatastoreErrorCode } from "../api/errors.ts";
 import type { DatastoreLogger } from "../api/logger.ts";

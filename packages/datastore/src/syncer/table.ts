@@ -1,5 +1,5 @@
-import { type DatastoreKind, type ConverterOptions, converterOf, passThrough, type Converter } from "@bulrush/convert";
-import type { SyncerType } from "@bulrush/model";
+import { type ConverterOptions, converterOf, passThrough, type Converter } from "@bulrush/convert";
+import type { DatastoreKind, SyncerType } from "@bulrush/model";
 import type { DatastoreDriver } from "../api/driver.ts";
 
 /** One stream of a syncer. */

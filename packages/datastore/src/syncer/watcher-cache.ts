@@ -1,6 +1,6 @@
 import { type BoundedQueue, type Clock, messageOf, sleep } from "@bulrush/base";
-import { isOptionalKind, KeyTracker } from "@bulrush/convert";
-import type { SyncStatus, Update } from "@bulrush/model";
+import { KeyTracker } from "@bulrush/convert";
+import { KIND_BY_KEY, type SyncStatus, type Update } from "@bulrush/model";
 import type { DatastoreDriver, Item, ListPage, ListRequest, WatchEvent, WatchStream } from "../api/driver.ts";
 import { datastoreCodeOf } from "../api/errors.ts";
 import type { DatastoreLogger } from "../api/logger.ts";
@@ -196,7 +196,7 @@ export class WatcherCache {
     await this.#send(deletions);
     this.problems.finishResync();
     if (missing === undefined) this.health.recover();
-    else if (isOptionalKind(this.kind) && deletions.length === 0) {
+    else if (KIND_BY_KEY[this.kind].optional && deletions.length === 0) {
       // An optional API is a problem only if it disappears while it holds objects.
       if (state.type === "list" || state.type === "retry")
         this.#options.logger?.info("Optional API is not installed", { kind: this.kind });

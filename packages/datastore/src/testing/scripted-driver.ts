@@ -1,5 +1,5 @@
-import { type DatastoreKind, type Problem, toItem } from "@bulrush/convert";
-import type { Resource } from "@bulrush/model";
+import { type Problem, toItem } from "@bulrush/convert";
+import type { DatastoreKind, Resource } from "@bulrush/model";
 import type {
   DatastoreDriver,
   Item,

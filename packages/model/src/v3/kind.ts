@@ -7,7 +7,7 @@ import {
   passThrough,
   required,
   type Schema,
-  tolerantObject,
+  strictObject,
 } from "../schema/builders.ts";
 import { dnsLabel, dnsSubdomain } from "../schema/formats.ts";
 import { bgpConfigurationSpec, bgpFilterSpec, bgpPeerSpec, nodeStatusReport, nodeStatusRequest } from "./bgp.ts";
@@ -74,7 +74,9 @@ interface Declaration {
   readonly namespaced?: boolean;
   /** The kind that drivers convert this one to. Default: it has its own list. */
   readonly listedAs?: string;
-  /** Report unknown top-level fields, such as a misspelled `spec`. */
+  /** The kind belongs to an add-on, so a healthy cluster need not serve it. */
+  readonly optional?: boolean;
+  /** Reject unknown top-level fields, such as a misindented `selector`. */
   readonly strict?: boolean;
   /** Default: a DNS subdomain. */
   readonly name?: Check<string>;
@@ -268,7 +270,7 @@ const DECLARATIONS = declare({
     status: passThrough(controllersStatus),
     crd: { description: "Settings of Calico's controllers.", shortNames: ["kcconfig"] },
   },
-  LiveMigration: { plural: "livemigrations", namespaced: true },
+  LiveMigration: { plural: "livemigrations", optional: true, namespaced: true },
   NetworkPolicy: {
     plural: "networkpolicies",
     aliases: ["np", "policy", "policies"],
@@ -391,6 +393,7 @@ const DECLARATIONS = declare({
   },
   KubernetesClusterNetworkPolicy: {
     plural: "clusternetworkpolicies",
+    optional: true,
     apiVersion: "policy.networking.k8s.io/v1alpha2",
     strict: true,
     spec: required(clusterNetworkPolicySpec),
@@ -430,7 +433,7 @@ function resolve(key: string, declaration: Declaration): KindFacts {
     kind: key.replace(/^Kubernetes/, ""),
     namespaced,
     listedAs: listedAs as DatastoreKind,
-    schema: (declaration.strict ? tolerantObject : object)(fields, ...(checks as Check<unknown>[])),
+    schema: (declaration.strict ? strictObject : object)(fields, ...(checks as Check<unknown>[])),
   };
 }
 

@@ -13,6 +13,7 @@ import {
   object,
   type ObjectOf,
   oneOf,
+  record,
   required,
   string,
 } from "../schema/builders.ts";
@@ -104,6 +105,7 @@ export const serviceSpec = object({
   externalIPs: serviceAddresses,
   loadBalancerIP: string(),
   ports: list(servicePort),
+  selector: record(string()),
 });
 export const serviceStatus = object({
   loadBalancer: object({ ingress: list(object({ ip: string(orEmpty(address)) })) }),
@@ -113,7 +115,14 @@ export type ServiceResource = ResourceOf<Infer<typeof serviceSpec>, Infer<typeof
 /** An EndpointSlice has no spec; these fields are at the top level. */
 export const endpointSliceFields = {
   addressType: required(oneOf("IPv4", "IPv6", "FQDN")),
-  endpoints: list(object({ addresses: list(string()) })),
+  endpoints: list(
+    object({
+      addresses: list(string()),
+      /** An absent condition is unknown, which counts as ready. */
+      conditions: object({ ready: boolean, serving: boolean, terminating: boolean }),
+      nodeName: string(),
+    }),
+  ),
   ports: list(object({ name: string(), protocol: kubernetesProtocol, port: portNumber })),
 };
 export type EndpointSliceResource = Resource & Partial<ObjectOf<typeof endpointSliceFields>>;

@@ -168,7 +168,7 @@ const WIREGUARD: Fields<Wireguard> = {
   publicKeyV6: true,
 };
 
-const RULE: Fields<Rule> = {
+const RULE: Fields<Omit<Rule, "log_prefix">> = {
   action: true,
   ip_version: true,
   protocol: true,

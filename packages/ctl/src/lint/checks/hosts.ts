@@ -27,7 +27,7 @@ function* closedWarnings(entry: ManifestResource, policies: readonly PolicyView[
   if (closed.length === 0) return;
   const what = closed.length === 2 ? "traffic" : closed[0];
   const message = `No policy here judges its ${what}, and it has no profile: all ${what} of the host itself there is denied, but for the failsafe ports`;
-  yield { code: "closed-host-endpoint", entry, field: "spec", message };
+  yield { code: "closed-host-endpoint", entry, path: ["spec"], message };
 }
 
 function judges({ v1 }: PolicyView, direction: Direction): boolean {
@@ -51,7 +51,7 @@ function* failsafeWarnings(entry: ManifestResource): Iterable<Warning> {
     const list = isObject(spec) ? spec[name] : undefined;
     if (!Array.isArray(list) || list.some((one) => isObject(one) && isTcp(one["protocol"]) && one["port"] === port))
       continue;
-    yield { code: "failsafe-port-missing", entry, field: `spec.${name}`, message: `With host endpoints, ${loss}` };
+    yield { code: "failsafe-port-missing", entry, path: ["spec", name], message: `With host endpoints, ${loss}` };
   }
 }
 

@@ -13,7 +13,7 @@ export function* namespaceWarnings(context: LintContext): Iterable<Warning> {
     const near = nearestName(key.namespace, known);
     const hint = near === undefined ? "" : `; is "${near}" meant?`;
     const message = `There is no namespace "${key.namespace}" here: the policy is for nobody${hint}`;
-    yield { code: "missing-namespace", entry, field: "metadata.namespace", message };
+    yield { code: "missing-namespace", entry, path: ["metadata", "namespace"], message };
   }
 }
 

@@ -25,7 +25,7 @@ export function* poolWarnings({ resources }: LintContext): Iterable<Warning> {
     if (outer !== undefined) {
       const { name } = outer.entry.resource.metadata;
       const message = `It overlaps with IPPool "${name}" (${formatCidr(outer.cidr)}): addresses may be given out twice`;
-      yield { code: "overlapping-pools", entry: pool.entry, field: "spec.cidr", message };
+      yield { code: "overlapping-pools", entry: pool.entry, path: ["spec", "cidr"], message };
     }
     around.push(pool);
   }

@@ -1,4 +1,4 @@
-import { isObject } from "@bulrush/model";
+import { type FieldPath, isObject } from "@bulrush/model";
 import type { LintContext } from "../context.ts";
 import { actionOf, type DirectionView, isUnconditional, type PolicyView } from "../policy-view.ts";
 import type { Warning } from "../warning.ts";
@@ -13,13 +13,13 @@ export function* ruleWarnings({ policies, population }: LintContext): Iterable<W
       const { direction, isTyped, rules } = view;
       if (!isTyped && rules.length > 0) {
         const message = `These rules do nothing: ${typeOf(view)} is not among the policy's types`;
-        yield { code: "rules-without-type", entry, field: `spec.${direction}`, message };
+        yield { code: "rules-without-type", entry, path: ["spec", direction], message };
         continue;
       }
       // A policy without any rule is the well-known way to deny everything.
       if (isTyped && rules.length === 0 && hasRules && deniesWithoutRules(policy, endsInDeny)) {
         const message = `${typeOf(view)} is among the types and has no rules: all ${direction} of what the policy selects is denied`;
-        yield { code: "type-without-rules", entry, field: typesField(policy), message };
+        yield { code: "type-without-rules", entry, path: typesField(policy), message };
       }
       if (!isTyped) continue;
       yield* logWarnings(policy, view, endsInDeny);
@@ -32,8 +32,8 @@ function typeOf({ direction }: DirectionView): string {
   return direction === "ingress" ? "Ingress" : "Egress";
 }
 
-function typesField({ isCalico }: PolicyView): string {
-  return isCalico ? "spec.types" : "spec.policyTypes";
+function typesField({ isCalico }: PolicyView): FieldPath {
+  return isCalico ? ["spec", "types"] : ["spec", "policyTypes"];
 }
 
 /** A ClusterNetworkPolicy has a type only where it has rules; a tier that passes at its end denies nothing. */
@@ -53,7 +53,7 @@ function* logWarnings(
   const rest = endsInDeny
     ? `a Log rule decides nothing, so all ${direction} is denied at the end of the tier "${v1.tier}"`
     : "a Log rule decides nothing";
-  yield { code: "only-log-rules", entry, field: `spec.${direction}`, message: `All rules only log: ${rest}` };
+  yield { code: "only-log-rules", entry, path: ["spec", direction], message: `All rules only log: ${rest}` };
 }
 
 function* unreachable({ entry }: PolicyView, { rules }: DirectionView): Iterable<Warning> {
@@ -63,5 +63,5 @@ function* unreachable({ entry }: PolicyView, { rules }: DirectionView): Iterable
   const more = rules.length - last - 1;
   const what = more === 1 ? "This rule is" : `This rule and what follows (${more} rules) are`;
   const message = `${what} never looked at: rule ${last} before it matches everything`;
-  if (isObject(next.written)) yield { code: "unreachable-rule", entry, field: next.field, message };
+  if (isObject(next.written)) yield { code: "unreachable-rule", entry, path: next.path, message };
 }

@@ -1,4 +1,12 @@
-import { isObject, type JsonObject, NAMESPACE_LABEL, NAMESPACE_LABEL_PREFIX, namespaceTerm } from "@bulrush/model";
+import {
+  type FieldPath,
+  isObject,
+  isWithin,
+  type JsonObject,
+  NAMESPACE_LABEL,
+  NAMESPACE_LABEL_PREFIX,
+  namespaceTerm,
+} from "@bulrush/model";
 import type { LintContext } from "../context.ts";
 import { peerSelectors } from "../peer-selectors.ts";
 import type { PolicyView } from "../policy-view.ts";
@@ -16,20 +24,20 @@ export function* selectorWarnings(context: LintContext): Iterable<Warning> {
   const stray = new Set(strayPolicies(context));
   for (const policy of policies) {
     if (stray.has(policy)) continue;
-    const field = selectingField(policy);
-    if (field !== undefined)
-      yield* pickWarnings(policy, field, policy.v1.selector, "the policy is for nobody", false, population);
+    const path = selectingField(policy);
+    if (path !== undefined)
+      yield* pickWarnings(policy, path, policy.v1.selector, "the policy is for nobody", false, population);
   }
-  for (const { policy, field, selector } of peerSelectors(policies)) {
+  for (const { policy, path, selector } of peerSelectors(policies)) {
     if (stray.has(policy)) continue;
-    if (wrongSides.some((warning) => warning.entry === policy.entry && field.startsWith(warning.field))) continue;
-    yield* pickWarnings(policy, field, selector, "the rule matches nothing", true, population);
+    if (wrongSides.some((warning) => warning.entry === policy.entry && isWithin(path, warning.path))) continue;
+    yield* pickWarnings(policy, path, selector, "the rule matches nothing", true, population);
   }
 }
 
 function* pickWarnings(
   { entry, key }: PolicyView,
-  field: string,
+  path: FieldPath,
   selector: string,
   effect: string,
   withSets: boolean,
@@ -42,10 +50,10 @@ function* pickWarnings(
   if ([...picked].some((member) => withSets || population.members[member]?.what !== "set")) return;
   if (population.pickHostNetwork(selector)) {
     const message = `It selects only pods on their host's network, which policy does not see: ${effect}`;
-    yield { code: "selector-matches-host-network-only", entry, field, message };
+    yield { code: "selector-matches-host-network-only", entry, path, message };
   } else {
     const message = `It selects nothing that is here: ${effect}${elsewhere(selector, key.namespace, withSets, population)}`;
-    yield { code: "selector-matches-nothing", entry, field, message };
+    yield { code: "selector-matches-nothing", entry, path, message };
   }
 }
 
@@ -69,13 +77,15 @@ function elsewhere(selector: string, namespace: string, isPeer: boolean, populat
 const MAX_NAMED = 3;
 
 /** The field that narrows what a policy is for; undefined if it is for everything in its place. */
-function selectingField({ spec, key, isCalico }: PolicyView): string | undefined {
+function selectingField({ spec, key, isCalico }: PolicyView): FieldPath | undefined {
   if (isCalico) {
     const name = ["selector", "namespaceSelector", "serviceAccountSelector"].find((one) => isSaid(spec[one]));
-    return name === undefined ? undefined : `spec.${name}`;
+    return name === undefined ? undefined : ["spec", name];
   }
-  if (key.kind === "KubernetesClusterNetworkPolicy") return "spec.subject";
-  return isObject(spec["podSelector"]) && Object.keys(spec["podSelector"]).length > 0 ? "spec.podSelector" : undefined;
+  if (key.kind === "KubernetesClusterNetworkPolicy") return ["spec", "subject"];
+  return isObject(spec["podSelector"]) && Object.keys(spec["podSelector"]).length > 0
+    ? ["spec", "podSelector"]
+    : undefined;
 }
 
 const SELECTING = ["selector", "namespaceSelector", "serviceAccounts"];
@@ -91,7 +101,7 @@ function* ownSideWarnings(policy: PolicyView, population: Population): Iterable<
   for (const { direction, rules } of policy.directions) {
     const [own, far] =
       direction === "ingress" ? (["destination", "source"] as const) : (["source", "destination"] as const);
-    for (const { field, written, v1 } of rules) {
+    for (const { path, written, v1 } of rules) {
       const name = SELECTING.find((one) => isSaid(sideOf(written, own)[one]));
       if (name === undefined || ENTITY.some((one) => isSaid(sideOf(written, far)[one]))) continue;
       const selector = (direction === "ingress" ? v1[0]?.dst_selector : v1[0]?.src_selector) ?? "";
@@ -99,7 +109,7 @@ function* ownSideWarnings(policy: PolicyView, population: Population): Iterable<
       if (mine !== undefined && picked !== undefined && [...mine].some((member) => picked.has(member))) continue;
       const whose = direction === "ingress" ? "who connects" : "where the connection goes";
       const message = `In an ${direction} rule ${own} is the policy's own side, and nothing is said of ${whose}; ${far}.${name} is meant`;
-      yield { code: "selector-on-own-side", entry: policy.entry, field: `${field}.${own}.${name}`, message };
+      yield { code: "selector-on-own-side", entry: policy.entry, path: [...path, own, name], message };
     }
   }
 }

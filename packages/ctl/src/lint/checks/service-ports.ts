@@ -1,5 +1,5 @@
+import { type FieldPath, isObject, isWithin, NAMESPACE_LABEL } from "@bulrush/model";
 import type { ManifestResource } from "@bulrush/convert";
-import { isObject, NAMESPACE_LABEL } from "@bulrush/model";
 import type { LintContext } from "../context.ts";
 import { MemberIndex } from "../member-index.ts";
 import { peerSelectors } from "../peer-selectors.ts";
@@ -19,14 +19,14 @@ export function* servicePortWarnings({ policies, resources }: LintContext): Iter
   for (const policy of policies) {
     for (const { direction, rules } of policy.directions) {
       for (const rule of rules) {
-        for (const { field, port } of numbersOf(policy, rule)) {
+        for (const { path, port } of numbersOf(policy, rule)) {
           const candidates = translations.get(port);
           if (candidates === undefined) continue;
           const selectors =
             direction === "ingress"
               ? [policy.v1.selector]
               : (peers.get(policy) ?? []).flatMap((one) =>
-                  one.direction === direction && one.field.startsWith(`${rule.field}.`) ? [one.selector] : [],
+                  one.direction === direction && isWithin(one.path, rule.path) ? [one.selector] : [],
                 );
           const targets = new Set(
             selectors.flatMap((selector) => [...(index.pick(selector) ?? [])]).map((i) => pods[i]),
@@ -35,7 +35,7 @@ export function* servicePortWarnings({ policies, resources }: LintContext): Iter
           const found = candidates.find((one) => one.pods.some((pod) => targets.has(pod)));
           if (found === undefined) continue;
           const message = `${port} is a port of the Service ${found.name}, whose pods listen on ${found.targetPort}: policy sees the port of the pod`;
-          yield { code: "service-port", entry: policy.entry, field, message };
+          yield { code: "service-port", entry: policy.entry, path, message };
         }
       }
     }
@@ -97,15 +97,15 @@ function translationsOf({ resource }: ManifestResource, pods: readonly Pod[]): r
 /** Ports that a rule lets go by number; ranges are meant as they are. */
 function numbersOf(
   { key, isCalico }: PolicyView,
-  { field, written }: RuleView,
-): readonly { field: string; port: number }[] {
+  { path, written }: RuleView,
+): readonly { path: FieldPath; port: number }[] {
   if (key.kind === "KubernetesClusterNetworkPolicy") return [];
-  const at = isCalico ? `${field}.destination.ports` : `${field}.ports`;
+  const at = isCalico ? [...path, "destination", "ports"] : [...path, "ports"];
   const ports = isCalico ? listOf(written["destination"], "ports") : listOf(written, "ports");
   return ports.flatMap((one, i) => {
-    if (isCalico) return typeof one === "number" ? [{ field: `${at}[${i}]`, port: one }] : [];
+    if (isCalico) return typeof one === "number" ? [{ path: [...at, i], port: one }] : [];
     const { port, endPort } = isObject(one) ? one : {};
-    return typeof port === "number" && endPort === undefined ? [{ field: `${at}[${i}].port`, port }] : [];
+    return typeof port === "number" && endPort === undefined ? [{ path: [...at, i, "port"], port }] : [];
   });
 }
 

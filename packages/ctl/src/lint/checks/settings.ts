@@ -15,15 +15,15 @@ function* warningsOf(entry: ManifestResource): Iterable<Warning> {
   const texts = felixParametersOf({ spec });
   for (const name of Object.keys(isObject(spec) ? spec : {})) {
     if (name === "nodeSelector") continue;
-    const field = `spec.${name}`;
+    const path = ["spec", name];
     const setting = FELIX_FIELDS.get(name);
     if (setting === undefined) {
       const near = nearestName(name, FELIX_FIELDS.keys());
       const message = `There is no such setting, and it does nothing${near === undefined ? "" : `; is "${near}" meant?`}`;
-      yield { code: "unknown-setting", entry, field, message };
+      yield { code: "unknown-setting", entry, path, message };
       continue;
     }
     if (!requestsUnsupported(setting, texts.get(setting.name) ?? "")) continue;
-    yield { code: "setting-without-effect", entry, field, message: `It has no effect here: ${setting.noEffect}` };
+    yield { code: "setting-without-effect", entry, path, message: `It has no effect here: ${setting.noEffect}` };
   }
 }

@@ -25,7 +25,12 @@ export function* shadowWarnings({ policies, population }: LintContext): Iterable
       const { kind, metadata } = by.entry.resource;
       const name = `${kind} ${metadata.namespace === undefined ? "" : `${metadata.namespace}/`}${metadata.name}`;
       const message = `No rule of it is ever looked at: ${name} comes before it in the tier, is for the same endpoints, and matches everything`;
-      yield { code: "shadowed-policy", entry: policy.entry, field: policy.isCalico ? "spec.order" : "spec", message };
+      yield {
+        code: "shadowed-policy",
+        entry: policy.entry,
+        path: policy.isCalico ? ["spec", "order"] : ["spec"],
+        message,
+      };
     }
   }
 }

@@ -12,7 +12,7 @@ export function* tierWarnings(context: LintContext): Iterable<Warning> {
       // The tiers may be elsewhere, as the pods may.
       if (!population.hasEndpoints && !population.hasOwnTiers) continue;
       const message = `There is no tier "${v1.tier}": the policy does nothing`;
-      yield { code: "missing-tier", entry, field: "spec.tier", message };
+      yield { code: "missing-tier", entry, path: ["spec", "tier"], message };
       continue;
     }
     if (!isCalico || isStaged || tier.defaultAction !== "Deny" || v1.untracked === true || v1.pre_dnat === true)
@@ -22,7 +22,7 @@ export function* tierWarnings(context: LintContext): Iterable<Warning> {
       const { direction } = view;
       const rest = `all other ${direction} of what the policy selects is denied too, at the end of the tier "${v1.tier}"`;
       const message = `No rule allows or passes: ${rest}; if only this is to be denied, add an Allow or Pass rule at the end`;
-      yield { code: "tier-end-denies-rest", entry, field: `spec.${direction}`, message };
+      yield { code: "tier-end-denies-rest", entry, path: ["spec", direction], message };
     }
   }
 }

@@ -1,4 +1,4 @@
-import { allow, denyTcp, gnp, knp, np, pod, PODS, SHOP, tier, WEB, web, type LintRow, V3 } from "./manifests.ts";
+import { allow, denyTcp, gnp, knp, np, pod, PODS, SHOP, tier, WEB, web, type LintRow } from "./manifests.ts";
 
 /** Rules, and the policies and tiers that they stand in. */
 export const RULE_ROWS: readonly LintRow[] = [

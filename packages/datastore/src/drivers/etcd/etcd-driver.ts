@@ -1,5 +1,6 @@
 import type { Clock } from "@bulrush/base";
-import type { DatastoreKind, Problem } from "@bulrush/convert";
+import type { Problem } from "@bulrush/convert";
+import type { DatastoreKind } from "@bulrush/model";
 import type {
   DatastoreDriver,
   Item,

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
-import type { DatastoreKind } from "@bulrush/convert";
+import type { DatastoreKind } from "@bulrush/model";
 import { ManualClock } from "@bulrush/testkit";
 import type { ListPage, WatchEvent } from "../../api/driver.ts";
 import { datastoreCodeOf } from "../../api/errors.ts";

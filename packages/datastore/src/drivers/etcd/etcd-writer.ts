@@ -1,13 +1,7 @@
 import { randomUUID } from "node:crypto";
 import { type Clock, compareStrings } from "@bulrush/base";
-import {
-  DATASTORE_KINDS,
-  type DatastoreKind,
-  type ResourceId,
-  resourceIdOf,
-  type ResourceType,
-} from "@bulrush/convert";
-import { CALICO_V3, kindFacts, type Resource } from "@bulrush/model";
+import { type ResourceId, resourceIdOf, type ResourceType } from "@bulrush/convert";
+import { CALICO_V3, DATASTORE_KINDS, type DatastoreKind, kindFacts, type Resource } from "@bulrush/model";
 import type { DatastoreContext } from "../../api/context.ts";
 import { hasNameOfUser } from "../../api/name-of-user.ts";
 import { withWriteDefaults } from "../../api/write-defaults.ts";

@@ -1,5 +1,4 @@
-import type { DatastoreKind } from "@bulrush/convert";
-import { isObject, type JsonObject, parseKey } from "@bulrush/model";
+import { type DatastoreKind, isObject, type JsonObject, parseKey } from "@bulrush/model";
 
 /** In etcd IPAM's kinds are bare values without metadata, and part of what their specs say is in the key. */
 export type IpamKind = Extract<DatastoreKind, "IPAMBlock" | "BlockAffinity" | "IPAMHandle" | "IPAMConfig">;

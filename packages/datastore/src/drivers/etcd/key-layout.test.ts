@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { DATASTORE_KINDS, type DatastoreKind } from "@bulrush/convert";
+import { DATASTORE_KINDS, type DatastoreKind } from "@bulrush/model";
 import { keyOf, type Place, placeOf, rangeOf } from "./key-layout.ts";
 
 const V3 = "/calico/resources/v3/projectcalico.org";

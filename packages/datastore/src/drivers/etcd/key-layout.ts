@@ -1,6 +1,5 @@
-import { type DatastoreKind } from "@bulrush/convert";
+import { type BlockAffinityKey, CALICO_V3, type DatastoreKind, formatKey, kindFacts, parseKey } from "@bulrush/model";
 import { canonicalCidr } from "@bulrush/ip";
-import { type BlockAffinityKey, CALICO_V3, formatKey, kindFacts, parseKey } from "@bulrush/model";
 
 /** Keys from `key` on and before `end`; without an end only `key`. */
 export interface KeyRange {

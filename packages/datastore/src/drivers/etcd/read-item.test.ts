@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { DATASTORE_KINDS, type DatastoreKind } from "@bulrush/convert";
-import type { Resource } from "@bulrush/model";
+import { DATASTORE_KINDS, type DatastoreKind, type Resource } from "@bulrush/model";
 import fc from "fast-check";
 import type { KeyValue } from "./client/messages.ts";
 import { keyOf, rangeOf } from "./key-layout.ts";

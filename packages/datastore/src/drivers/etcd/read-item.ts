@@ -1,8 +1,9 @@
 import { messageOf, printable } from "@bulrush/base";
-import { type DatastoreKind, toItem } from "@bulrush/convert";
+import { toItem } from "@bulrush/convert";
 import {
   applyDefaults,
   CALICO_V3,
+  type DatastoreKind,
   errorAt,
   formatIssue,
   isObject,

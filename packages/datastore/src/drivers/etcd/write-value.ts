@@ -1,5 +1,4 @@
-import type { DatastoreKind } from "@bulrush/convert";
-import { CALICO_V3, type JsonObject, type Resource } from "@bulrush/model";
+import { CALICO_V3, type DatastoreKind, type JsonObject, type Resource } from "@bulrush/model";
 import { hasNameOfUser, METADATA_ANNOTATION } from "../../api/name-of-user.ts";
 import { isIpamKind, writeIpamValue } from "./ipam-spec.ts";
 

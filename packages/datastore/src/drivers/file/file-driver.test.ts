@@ -3,7 +3,8 @@ import { mkdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { systemClock } from "@bulrush/base";
-import { type DatastoreKind, formatProblem, type Problem } from "@bulrush/convert";
+import { formatProblem, type Problem } from "@bulrush/convert";
+import type { DatastoreKind } from "@bulrush/model";
 import { tempDirectory } from "@bulrush/testkit";
 import type { DatastoreDriver, Item, WatchEvent, WatchStream } from "../../api/driver.ts";
 import { openDatastore } from "../../open.ts";

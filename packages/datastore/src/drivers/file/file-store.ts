@@ -1,5 +1,6 @@
 import { hash } from "node:crypto";
-import type { ConvertedItem, DatastoreKind, ItemKey, PlacedItem } from "@bulrush/convert";
+import type { ConvertedItem, ItemKey, PlacedItem } from "@bulrush/convert";
+import type { DatastoreKind } from "@bulrush/model";
 import type { Item, WatchEvent } from "../../api/driver.ts";
 
 interface Stored {

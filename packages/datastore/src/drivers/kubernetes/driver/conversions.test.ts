@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { DatastoreKind } from "@bulrush/convert";
-import { formatPath } from "@bulrush/model";
+import { type DatastoreKind, formatPath } from "@bulrush/model";
 import type { Item } from "../../../api/driver.ts";
 import { driverFixture, listAll } from "../testing/driver-fixture.ts";
 import type { StoredObject } from "../testing/fake-objects.ts";

@@ -1,5 +1,6 @@
 import { type Clock, messageOf } from "@bulrush/base";
-import type { ConversionOptions, DatastoreKind, Problem } from "@bulrush/convert";
+import type { ConversionOptions, Problem } from "@bulrush/convert";
+import { CALICO_CRD_V1, type DatastoreKind } from "@bulrush/model";
 import {
   collectionPath,
   type KubeTransport,
@@ -10,7 +11,6 @@ import {
   type WatchEnd,
 } from "@bulrush/kube";
 import { KubeClient } from "@bulrush/kube/client";
-import { CALICO_CRD_V1 } from "@bulrush/model";
 import type { DatastoreDriver, Item, ListPage, ListRequest, WatchRequest, WatchStream } from "../../../api/driver.ts";
 import { datastoreCodeOf } from "../../../api/errors.ts";
 import type { DatastoreLogger } from "../../../api/logger.ts";

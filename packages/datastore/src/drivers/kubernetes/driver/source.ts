@@ -2,13 +2,12 @@ import {
   type ConversionOptions,
   type ConvertedItem,
   convertMigration,
-  type DatastoreKind,
   parseProfileName,
   parseWorkloadName,
   toItem,
 } from "@bulrush/convert";
+import { CALICO_V3, type DatastoreKind, KINDS, type Resource } from "@bulrush/model";
 import type { Collection } from "@bulrush/kube";
-import { CALICO_V3, KINDS, type Resource } from "@bulrush/model";
 import type { CalicoGroupVersion } from "../kubernetes-config.ts";
 
 /** One list of the API server that a kind is made from. */
@@ -34,21 +33,6 @@ export interface Selection {
   readonly name?: string;
 }
 
-type Native = readonly [apiVersion: string, kind: string];
-
-const NATIVE: Readonly<Partial<Record<DatastoreKind, readonly Native[]>>> = {
-  WorkloadEndpoint: [["v1", "Pod"]],
-  Node: [["v1", "Node"]],
-  Profile: [
-    ["v1", "Namespace"],
-    ["v1", "ServiceAccount"],
-  ],
-  KubernetesNetworkPolicy: [["networking.k8s.io/v1", "NetworkPolicy"]],
-  KubernetesEndpointSlice: [["discovery.k8s.io/v1", "EndpointSlice"]],
-  KubernetesService: [["v1", "Service"]],
-  KubernetesClusterNetworkPolicy: [["policy.networking.k8s.io/v1alpha2", "ClusterNetworkPolicy"]],
-};
-
 const LIVE_MIGRATION: Source = {
   apiVersion: "kubevirt.io/v1",
   kind: "VirtualMachineInstanceMigration",
@@ -69,34 +53,21 @@ const LIVE_MIGRATION: Source = {
   }),
 };
 
-function nativeSource([apiVersion, kind]: Native): Source {
-  const facts = KINDS.find((entry) => entry.apiVersion === apiVersion && entry.kind === kind);
-  const { plural = "", namespaced = false } = facts ?? {};
-  return { apiVersion, kind, plural, namespaced, isCalico: false, convert: toItem };
-}
-
-/** The one kind that the two groups name differently. */
-function calicoKind(kind: DatastoreKind, group: CalicoGroupVersion): string {
-  return kind === "IPAMConfig" && group === CALICO_V3 ? "IPAMConfiguration" : kind;
-}
-
-function calicoSource(kind: DatastoreKind, group: CalicoGroupVersion): Source {
-  const stored = calicoKind(kind, group);
-  const facts = KINDS.find((entry) => entry.apiVersion === CALICO_V3 && entry.kind === stored);
-  const { plural = "", namespaced = false } = facts ?? {};
-  return { apiVersion: group, kind: stored, plural, namespaced, isCalico: true, convert: toItem };
-}
-
 /** True for a kind that is kept in Calico's CRDs, so that its group must be known. */
 export function isCalicoKind(kind: DatastoreKind): boolean {
-  return NATIVE[kind] === undefined && kind !== "LiveMigration";
+  return sourcesOf(kind, CALICO_V3).some(({ isCalico }) => isCalico);
 }
 
 /** What a kind is made from. `group` counts for Calico's own. */
 export function sourcesOf(kind: DatastoreKind, group: CalicoGroupVersion): readonly Source[] {
   if (kind === "LiveMigration") return [LIVE_MIGRATION];
-  const native = NATIVE[kind];
-  return native === undefined ? [calicoSource(kind, group)] : native.map(nativeSource);
+  return KINDS.filter(({ listedAs }) => listedAs === kind).flatMap((facts): Source[] => {
+    const { apiVersion, plural, namespaced, crd } = facts;
+    const source = { kind: facts.kind, plural, namespaced, convert: toItem };
+    if (apiVersion !== CALICO_V3) return [{ ...source, apiVersion, isCalico: false }];
+    const isStored = crd !== undefined && (crd.only ?? group) === group;
+    return isStored ? [{ ...source, apiVersion: group, isCalico: true }] : [];
+  });
 }
 
 /** The selections for all of a kind, or for one item of it. Empty for a name that no object has. */

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
-import type { DatastoreKind, ItemKey } from "@bulrush/convert";
+import type { ItemKey } from "@bulrush/convert";
+import type { DatastoreKind } from "@bulrush/model";
 import type { DatastoreDriver, Item, WatchEvent, WatchStream } from "../../../api/driver.ts";
 import { datastoreCodeOf } from "../../../api/errors.ts";
 import type { KubernetesDatastoreConfig } from "../kubernetes-config.ts";

@@ -1,5 +1,6 @@
 import type { TestContext } from "node:test";
-import type { DatastoreKind, Problem } from "@bulrush/convert";
+import type { Problem } from "@bulrush/convert";
+import type { DatastoreKind } from "@bulrush/model";
 import { ManualClock } from "@bulrush/testkit";
 import type { DatastoreDriver, Item, WatchStream } from "../../../api/driver.ts";
 import { datastoreCodeOf } from "../../../api/errors.ts";
