@@ -332,3 +332,19 @@ for (const env of [{}, { FELIX_INTERFACEPREFIX: "eni+" }]) {
     }
   });
 }
+
+for (const spoofing of ["Disabled", "Any"]) {
+  test(`handles a workload that requests spoofed addresses with WorkloadSourceSpoofing=${spoofing}`, async () => {
+    const rig = agentRig({ FELIX_WORKLOADSOURCESPOOFING: spoofing });
+    const { key, value } = pod("h", "db", "10.0.0.1");
+    await rig.sync([
+      readyFlag(),
+      update(key, { ...(value as WorkloadEndpoint), allow_spoofed_source_ips: ["8.8.8.8/32"] }),
+    ]);
+    await rig.clock.advance(100);
+    assert.equal(
+      rig.dataplane.sent.some(({ msg }) => msg === "WorkloadEndpointUpdate"),
+      spoofing === "Any",
+    );
+  });
+}

@@ -72,7 +72,7 @@ type AgentState =
  * ```
  *     ┌──────────────────────── ack: sequence applied to the kernel ─────────────────────────┐
  *     v                                                                                      │
- *  Source ─> CalcDriver ─> validation filter ─> state tee ─> CalcGraph ─> LiveDataplane ─> worker ─> kernel
+ *  Source ─> wire validator ─> CalcDriver ─> state tee ─> CalcGraph ─> LiveDataplane ─> worker ─> kernel
  *                ^                                  │            │             ^
  *                └─ restore, rebuild ─ StateStore <─┘            │ConfigUpdate │typed values
  *                                                                v             │

@@ -47,7 +47,7 @@ function rig(options: { slowDataplane?: boolean } = {}): Rig {
   const driver = new CalcDriver({
     hostname: "h",
     clock,
-    validate: (updates) => updates,
+    validate: (updates) => updates.filter(({ value }) => value !== "invalid"),
     begin: ({ updates: contents }) => {
       log.push(`begin ${[...contents].length}`);
       return Promise.resolve(state.ready ? parts : undefined);
@@ -205,4 +205,22 @@ test("CalcDriver passes later statuses on and sends nothing after stop()", async
   setup.driver.onSequence(9);
   await setup.clock.advance(100);
   assert.deepEqual(setup.log, []);
+});
+
+test("validates restored, received and reloaded updates", async () => {
+  const { driver, log } = rig();
+  const batch = ["valid", "invalid"].map(
+    (name): Update => ({ key: { type: "GlobalConfig", name }, path: name, value: name, revision: "1", type: "new" }),
+  );
+  driver.hold(batch);
+  await driver.beginFromHeld();
+  await driver.onUpdates(batch);
+  await driver.rebuild((take) => {
+    take(batch);
+    return Promise.resolve(true);
+  });
+  assert.deepEqual(
+    log.filter((line) => line.includes("valid")),
+    ["graph valid", "graph valid", "graph valid"],
+  );
 });

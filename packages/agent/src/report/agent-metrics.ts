@@ -105,7 +105,7 @@ export function registerAgentMetrics(metrics: Metrics, hostname: string, sources
   const resyncs = metrics.counter({ name: "felix_resyncs_started", help: "Resyncs with the datastore" });
   const invalid = metrics.counter({
     name: "bulrush_agent_invalid_updates",
-    help: "Updates that the validation filter changed or held back",
+    help: "Updates that the wire validator changed or held back",
   });
   return {
     onProcessed(updates, tookMs) {

@@ -3,7 +3,7 @@ import type { StateStore } from "./state-store.ts";
 
 /** Saves what goes by on its way to the graph. */
 export interface StateTee {
-  /** Stands before the graph, and after the validation filter: what is saved is what counts. */
+  /** Stands before the graph, and after the wire validator: what is saved is what counts. */
   wrap(next: SyncerCallbacks): SyncerCallbacks;
   /** Resolves when what went by is written. */
   whenSaved(): Promise<void>;

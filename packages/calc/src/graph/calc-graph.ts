@@ -179,7 +179,7 @@ export class CalcGraph {
     });
   }
 
-  /** Takes a batch. Updates are trusted to be valid (the validation filter comes before); values are kept, not copied. */
+  /** Takes a batch. Updates are trusted to be valid (the wire validator comes before); values are kept, not copied. */
   onUpdates(updates: readonly Update[]): void {
     for (const update of updates) this.#dispatcher.dispatch(update);
   }

@@ -12,7 +12,7 @@ const STATUSES: ReadonlySet<string> = new Set<SyncStatus>(["wait-for-ready", "re
 /**
  * Reads one line: `{"key","value"}` (a null or missing value deletes), an array of them, or `{"status"}`. Keys that the
  * graph does not know are only named, for older and newer writers have more kinds. The value's shape is not checked
- * here: the validation filter does that.
+ * here: the wire validator does that.
  */
 export function parseStreamLine(text: string): StreamItem {
   let line: unknown;

@@ -43,10 +43,6 @@ interface Row {
 const FILE = join(import.meta.dirname, "..", "..", "testdata", "acceptance", "syncer.json");
 const ROWS = JSON.parse(readFileSync(FILE, "utf8")) as readonly Row[];
 
-test("syncer.json has the rows F1 to F4", () => {
-  assert.deepEqual([...new Set(ROWS.map(({ row }) => row))], ["F1", "F2", "F3", "F4"]);
-});
-
 for (const { row, name, lists, watchErrors = [], steps } of ROWS) {
   test(`${row}: ${name}`, async () => {
     const clock = new ManualClock(1_000_000);

@@ -89,10 +89,10 @@ spec: null
 const BAD: readonly (readonly [what: string, text: string, want: RegExp])[] = [
   ["YAML that is none", "a: [\n", /^error f\.yaml:\d: Cannot read this document: Flow sequence/],
   ["a key given twice", `${TIER}kind: Tier\n`, /^error f\.yaml:5: Cannot read this document: Map keys must be unique/],
-  ["a document that is no object", "- 1\n", /^error f\.yaml:1: Expected an object, found \[1\]/],
-  ["no apiVersion", "kind: Tier\n", /^error f\.yaml:1: Tier: apiVersion: Expected a group and version, found nothing/],
-  ["no kind", "apiVersion: v1\n", /^error f\.yaml:1: kind: Expected the name of a kind/],
-  ["no metadata", "apiVersion: v1\nkind: Pod\n", /^error f\.yaml:1: Pod: metadata: Expected an object/],
+  ["a document that is no object", "- 1\n", /^error f\.yaml:1: Expected an object, found a list of 1/],
+  ["no apiVersion", "kind: Tier\n", /^error f\.yaml:1: Tier: apiVersion: Required field is missing/],
+  ["no kind", "apiVersion: v1\n", /^error f\.yaml:1: kind: Required field is missing/],
+  ["no metadata", "apiVersion: v1\nkind: Pod\n", /^error f\.yaml:1: Pod: metadata: Required field is missing/],
   [
     "a kind of ours that is misspelt",
     TIER.replace("kind: Tier", "kind: Teir"),
@@ -116,12 +116,12 @@ const BAD: readonly (readonly [what: string, text: string, want: RegExp])[] = [
   [
     "a namespace that breaks out of its quotes",
     'apiVersion: v1\nkind: Pod\nmetadata: {name: p, namespace: "a\' || all()"}\n',
-    /metadata\.namespace: Expected up to 63/,
+    /metadata\.namespace: Expected a name of at most 63/,
   ],
   [
     "a label that is no string",
     "apiVersion: v1\nkind: Namespace\nmetadata:\n  name: 'n'\n  labels:\n    version: 1\n",
-    /^error f\.yaml:6: Namespace n: metadata\.labels\.version: Expected a string, found 1; quote it$/,
+    /^error f\.yaml:6: Namespace n: metadata\.labels\.version: Expected a quoted string, found 1$/,
   ],
 ];
 
@@ -161,7 +161,7 @@ test("parseManifest() keeps a policy or tier of which only labels are wrong, wit
     [
       "NetworkPolicy",
       "{name: a, labels: {prod: true, x: 'y'}}",
-      /metadata\.labels\.prod: Expected a string, found true/,
+      /metadata\.labels\.prod: Expected a quoted string, found true/,
     ],
     ["GlobalNetworkPolicy", "{name: a, labels: [x], annotations: {'n': 1}}", /metadata\.labels: Expected an object/],
     ["Tier", "{name: a, annotations: {'n': 1}}", /metadata\.annotations\.n: Expected a string, found 1/],
@@ -203,7 +203,7 @@ test("parseManifest() refuses what nests too deep, in JSON as in YAML, and names
   for (const levels of [40, 150]) {
     const { resources, problems } = parse(object(deep(levels)));
     assert.deepEqual(resources, []);
-    assert.match(problems.join("\n"), /^error f\.yaml:1: BGPPeer p: spec\.x(\.0)+: Nested too deep$/);
+    assert.match(problems.join("\n"), /^error f\.yaml:1: BGPPeer p: spec\.x(\[0\])+: Nested too deep$/);
   }
   for (const text of [
     object(deep(50_000)),
@@ -252,7 +252,7 @@ test("parseManifest() takes a slip in the group of a known kind, or in a list, f
       /^error f\.yaml:2: Tier t: kind: Unknown kind "Tier"/,
     ],
     [TIER.replace("projectcalico.org/v3", "v3"), /^error f\.yaml:2: Tier t: kind: Unknown kind "Tier" of v3/],
-    ["apiVersion: v1\nkind: List\nitmes: []\n", /^error f\.yaml:1: List: items: Expected a list, found nothing/],
+    ["apiVersion: v1\nkind: List\nitmes: []\n", /^error f\.yaml:1: List: items: Expected a list/],
     ["apiVersion: v1\nkind: List\nitems: {}\n", /^error f\.yaml:3: List: items: Expected a list, found \{\}/],
     ["apiVersion: v1\nkind: PodList\nitem: []\n", /^error f\.yaml:1: PodList: items: Expected a list/],
     ["apiVersion: v1\nkind: SecretList\nitem: []\n", /^warning .*Unknown kind "SecretList"/],
@@ -267,7 +267,10 @@ test("parseManifest() names the objects of an old calicoctl, and does not take t
   for (const kind of ["policy", "profile", "hostEndpoint", "workloadEndpoint", "ipPool", "bgpPeer", "node"]) {
     const { resources, problems } = parse(`apiVersion: v1\nkind: ${kind}\nmetadata: {name: a}\nspec: {}\n`);
     assert.deepEqual(resources, []);
-    assert.match(problems.join("\n"), /^error f\.yaml:2: \w+ a: kind: "\w+" is of Calico's v1 API.*calicoctl convert/);
+    assert.match(
+      problems.join("\n"),
+      /^error f\.yaml:2: \w+ a: kind: "\w+" belongs to Calico's v1 API.*calicoctl convert/,
+    );
   }
   assert.match(
     parse("apiVersion: v1\nkind: Policy\nmetadata: {name: a}\n").problems.join("\n"),

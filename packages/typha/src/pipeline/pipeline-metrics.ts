@@ -36,7 +36,7 @@ export function createPipelineMetrics(metrics: Metrics): PipelineMetrics {
   });
   const invalid = metrics.counterFamily({
     name: "bulrush_typha_invalid_updates",
-    help: "Updates whose value the validation filter did not accept",
+    help: "Updates whose value could not be encoded for clients",
     labels,
   });
   const retained = metrics.gaugeFamily({

@@ -45,7 +45,7 @@ export function datastoreSyncer(driver: DatastoreDriver, clock: Clock, logger: L
  * One stream, from its source to its cache.
  *
  * ```
- *  syncer --> validation filter --> feeder (flush window) --> snapshot cache --> served stream
+ *  syncer --> feeder (flush window) --> snapshot cache --> served stream
  *             bad values closed       ^                                             |
  *             or held back            +------------- how long a fan-out took -------+
  * ```
