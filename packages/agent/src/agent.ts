@@ -10,7 +10,7 @@ import { type ConfigUpdate, type Encapsulation, protectionReport } from "@bulrus
 import type { HealthAggregator, LiveLog, LogFields, Logger, Metrics, Shutdown } from "@bulrush/service";
 import type { EffectiveSettings, SettingsChange } from "./config/effective-settings.ts";
 import { AgentError } from "./errors.ts";
-import { CalcDriver, type CalcDriverEvents, type RunContents, type RunParts } from "./pipeline/calc-driver.ts";
+import { CalcDriver, type CalcDriverEvents, type RunParts } from "./pipeline/calc-driver.ts";
 import { type HostExplanation, LiveDataplane, type StartDataplane } from "./pipeline/live-dataplane.ts";
 import { StartCollector } from "./pipeline/start-collector.ts";
 import { AgentHealth } from "./report/agent-health.ts";
@@ -19,7 +19,6 @@ import { ProtectionLog } from "./report/protection-log.ts";
 import { SerialQueue } from "./serial-queue.ts";
 import type { Held, Source, SourceFactory } from "./source/source.ts";
 import type { StateStore } from "./state/state-store.ts";
-import { stateTee } from "./state/state-tee.ts";
 
 /** Calico's exit code for a configuration change that needs a new process. */
 export const EXIT_RESTART = 129;
@@ -70,13 +69,13 @@ type AgentState =
  * The pipeline of one host. It is started once and stopped once.
  *
  * ```
- *     ┌──────────────────────── ack: sequence applied to the kernel ─────────────────────────┐
- *     v                                                                                      │
- *  Source ─> wire validator ─> CalcDriver ─> state tee ─> CalcGraph ─> LiveDataplane ─> worker ─> kernel
- *                ^                                  │            │             ^
- *                └─ restore, rebuild ─ StateStore <─┘            │ConfigUpdate │typed values
- *                                                                v             │
- *                                       environment, file ─> EffectiveSettings ┘
+ *     ┌──────────────────── ack: sequence applied to the kernel ────────────────────┐
+ *     v                                                                             │
+ *  Source ─> CalcDriver: validate, reject spoofing ─> CalcGraph ─> LiveDataplane ─> worker ─> kernel
+ *               ^                          │ save         │              ^
+ *               │ restore, rebuild         v              │ ConfigUpdate │ typed values
+ *               └──────────────────── StateStore          v              │
+ *                                environment, file ─> EffectiveSettings ─┘
  * ```
  *
  * The agent waits until the source is in sync or the saved state is due, the datastore is ready, and every critical
@@ -114,7 +113,8 @@ export class Agent {
       hostname,
       clock,
       validate: createWireValidator(this.#onInvalid),
-      begin: (run) => this.#begin(run),
+      store: options.state,
+      begin: (contents) => this.#begin(contents),
       events: this.#graphEvents(),
     });
     this.#source = options.source(this.#driver);
@@ -167,8 +167,8 @@ export class Agent {
   readonly #useSavedState = (): void => void this.#driver.beginFromHeld();
 
   /** Prepares the settings and the dataplane for a new graph. Returns undefined if the graph cannot start yet. */
-  async #begin({ updates, isAsHeld }: RunContents): Promise<RunParts | undefined> {
-    const { logger, settings, startDataplane, state } = this.#options;
+  async #begin(updates: Iterable<Update>): Promise<RunParts | undefined> {
+    const { logger, settings, startDataplane } = this.#options;
     const probe = probeSettings(updates, settings.current.values.FelixHostname);
     if (!probe.isReady) {
       logger.warn("Waiting for the datastore to become ready");
@@ -192,8 +192,7 @@ export class Agent {
     const { graph, encapsulation } = probeGraphConfig(probe, values);
     this.#state = { phase: "running", dataplane, encapsulation };
     this.#health.watch(dataplane);
-    const tee = state && stateTee(state, isAsHeld);
-    return { graph, dataplane, tee, filter: (update) => this.#rejectSpoofing(update, values) };
+    return { graph, dataplane, filter: (update) => this.#rejectSpoofing(update, values) };
   }
 
   async #onConfig(message: ConfigUpdate): Promise<void> {

@@ -2,7 +2,6 @@ export { CalcGraph, type CalcGraphOptions, type GraphActivity, type IpSetDescrip
 export type { CalcMessage } from "./graph/message.ts";
 export { type CalcGraphConfig, DEFAULT_CALC_CONFIG } from "./graph/config.ts";
 export { probeGraphConfig, probeSettings } from "./graph/probe-config.ts";
-export type { ParametersOf } from "./passthrough/config-batcher.ts";
 export type { GraphStats } from "./passthrough/stats.ts";
 export { FlushBucket, MAX_SAVED_FLUSHES, TICK_MS } from "./graph/flush-bucket.ts";
 export { compareOrders, compareTiers } from "./policy/tier-lists.ts";

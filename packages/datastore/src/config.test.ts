@@ -51,3 +51,8 @@ for (const [env, variable] of [
     );
   });
 }
+
+test("datastoreConfigFromEnvironment() rejects an invalid interface prefix", () => {
+  const env = { BULRUSH_DATASTORE_DIR: "/manifests", FELIX_INTERFACEPREFIX: "eni*" };
+  assert.throws(() => datastoreConfigFromEnvironment(env), /FELIX_INTERFACEPREFIX: .* not a valid interface prefix/);
+});

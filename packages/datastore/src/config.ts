@@ -1,3 +1,4 @@
+import { loadFelixConfig } from "@bulrush/config";
 import { readApiConfigFile } from "./api-config.ts";
 import { DatastoreError } from "./api/errors.ts";
 import { type EtcdDatastoreConfig, etcdConfigFromEnvironment } from "./drivers/etcd/etcd-config.ts";
@@ -27,6 +28,9 @@ export function datastoreConfigFromEnvironment(
 ): DatastoreConfig {
   const read = (name: string): string => env[`CALICO_${name}`] || env[name] || "";
   const prefixes = env["FELIX_INTERFACEPREFIX"] ?? "";
+  // Pod interface names derive from this setting, so it must pass the agent's parser.
+  const [invalid] = prefixes === "" ? [] : loadFelixConfig({ env: { FELIX_INTERFACEPREFIX: prefixes } }).errors;
+  if (invalid !== undefined) throw new DatastoreError(invalid.message, { code: "DATASTORE_BAD_CONFIG" });
   const directory = env["BULRUSH_DATASTORE_DIR"] ?? "";
   const own = prefix === "" ? "" : (env[`${prefix}DATASTORETYPE`] ?? "");
   const variable = own === "" ? "DATASTORE_TYPE" : `${prefix}DATASTORETYPE`;

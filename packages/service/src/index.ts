@@ -12,7 +12,7 @@ export type { HealthRow } from "./health/table.ts";
 export { type LiveServer, liveServer } from "./http/live-server.ts";
 export { type Reply, type Routes, simpleRouter, textReply } from "./http/router.ts";
 export { type HttpServerHandle, serveHttp, serveUnixSocket } from "./http/server.ts";
-export { CLIENT_AUTH_MODES, type ClientAuthMode, type HttpTlsOptions } from "./http/tls.ts";
+export { type ClientAuthMode, type HttpTlsOptions } from "./http/tls.ts";
 export { waitForSlowAddresses } from "./lifecycle/connect-patience.ts";
 export {
   createShutdown,

@@ -48,7 +48,7 @@ function rig(options: { slowDataplane?: boolean } = {}): Rig {
     hostname: "h",
     clock,
     validate: (updates) => updates.filter(({ value }) => value !== "invalid"),
-    begin: ({ updates: contents }) => {
+    begin: (contents) => {
       log.push(`begin ${[...contents].length}`);
       return Promise.resolve(state.ready ? parts : undefined);
     },

@@ -9,12 +9,11 @@ import {
 } from "@bulrush/calc";
 import type { CancelTimer, Clock } from "@bulrush/base";
 import type { DataplaneHandle } from "@bulrush/dataplane";
-import { felixParametersOf } from "@bulrush/config";
-import type { SyncerCallbacks, SyncStatus, Update } from "@bulrush/model";
+import type { SyncStatus, Update } from "@bulrush/model";
 import type { ConfigUpdate, Encapsulation, ToDataplane } from "@bulrush/proto";
 import { SerialQueue } from "../serial-queue.ts";
 import type { SourceCallbacks } from "../source/source.ts";
-import type { StateTee } from "../state/state-tee.ts";
+import type { StateStore } from "../state/state-store.ts";
 import { StartCollector } from "./start-collector.ts";
 
 /** What a run needs once the datastore's contents are known. */
@@ -24,15 +23,6 @@ export interface RunParts {
   readonly filter: (update: Update) => Update;
   /** The driver only sends to it; whoever started it stops it. */
   readonly dataplane: Pick<DataplaneHandle, "send" | "mark">;
-  /** Saves the validated updates. */
-  readonly tee?: StateTee | undefined;
-}
-
-/** What a run begins with. */
-export interface RunContents {
-  readonly updates: Iterable<Update>;
-  /** True: exactly what {@link CalcDriver.hold} was given. */
-  readonly isAsHeld: boolean;
 }
 
 /** What the driver needs of a graph. */
@@ -43,7 +33,7 @@ export interface CalcDriverEvents {
   /** After each batch that went into the graph. */
   onProcessed?(updates: readonly Update[], tookMs: number): void;
   /** After each flush, with its messages, before they go to the dataplane. */
-  onFlushed?(messages: readonly ToDataplane[], tookMs: number): void;
+  onFlushed?(messages: readonly ToDataplane[]): void;
   onStatus?(status: SyncStatus): void;
   /** The graph has everything and is about to be flushed for the first time. */
   onRunning?(): void;
@@ -61,9 +51,11 @@ export interface CalcDriverOptions {
    * Called at the first in-sync (or before it, by `beginFromHeld`) with everything that is there; again after each change
    * while it gives undefined (the datastore is not ready), and at `rebuild`. Must not throw.
    */
-  readonly begin: (contents: RunContents) => Promise<RunParts | undefined>;
+  readonly begin: (contents: Iterable<Update>) => Promise<RunParts | undefined>;
   /** The trust boundary. Every update passes through it on arrival, from the source or from saved state. */
   readonly validate: (updates: readonly Update[]) => readonly Update[];
+  /** Saves the updates that pass both `validate` and the filter. */
+  readonly store?: Pick<StateStore, "append" | "begin"> | undefined;
   readonly events: CalcDriverEvents;
   /** Default: the real graph. */
   readonly makeGraph?: (options: CalcGraphOptions) => DrivenGraph;
@@ -71,102 +63,97 @@ export interface CalcDriverOptions {
 
 const FEED_SLICE = 1000;
 
+interface Collecting {
+  readonly phase: "collecting";
+  readonly collector: StartCollector;
+  /** The collector holds exactly the saved state, which therefore need not be rewritten. */
+  isSaved: boolean;
+  /** The contents are complete, so every change retries `begin`. */
+  isComplete: boolean;
+}
+
+interface Running {
+  readonly phase: "running";
+  readonly graph: DrivenGraph;
+  readonly parts: RunParts;
+  readonly bucket: FlushBucket;
+  /** The dataplane has received the latest sequence number. */
+  isMarked: boolean;
+}
+
 /**
- * Drives the calculation graph of this host.
+ * Feeds this host's calculation graph and flushes it to the dataplane.
  *
  * ```
- *               first in-sync            begin() gives parts
- *  collecting ----------------> waiting --------------------> running
- *  newest value per key         (not ready: again             onUpdates -> filter -> graph
- *                                after each change)           flush: bucket allows, and nothing is being sent
- *                                                             graph messages -> dataplane.send, then mark(sequence)
- *  hold: what was saved, before anything else                      rebuild: a new graph and dataplane, from what was
- *  beginFromHeld: as if in sync with that                          saved; the source waits meanwhile
+ *             in sync or beginFromHeld, and begin() succeeds
+ *  collecting ─────────────────────────────────────────────> running
+ *             <────────────────── rebuild ──────────────────
  * ```
  *
- * Before the first in-sync nothing is computed: the settings that the graph and the dataplane start with are in the
- * datastore too. While the dataplane is busy the graph takes updates and coalesces them, so nothing piles up.
+ * Nothing is calculated while collecting, because the graph's settings are in the datastore too. While the dataplane is
+ * busy, the graph coalesces updates, so no queue grows.
  *
- * Invariant: `#out` is empty but during a flush; `#mark` is a place of which everything was given to the graph and
- * that the dataplane has not heard of.
+ * Invariant: `#out` is empty except during a flush. A sequence number is marked only after the messages that it covers.
  */
 export class CalcDriver implements SourceCallbacks {
   readonly #options: CalcDriverOptions;
-  #collector = new StartCollector();
-  #isAsHeld = false;
-  #graph: DrivenGraph | undefined;
-  /** The filter, with the graph behind it. */
-  #input: SyncerCallbacks | undefined;
-  #parts: RunParts | undefined;
-  #bucket: FlushBucket | undefined;
-  #status: SyncStatus = "wait-for-ready";
-  #seenInSync = false;
-  #mark: number | undefined;
-  /** The newest that the dataplane was told. */
-  #lastMark: number | undefined;
   readonly #queue = new SerialQueue();
-  #out: ToDataplane[] = [];
+  readonly #out: ToDataplane[] = [];
+  #state: Collecting | Running | { readonly phase: "stopped" };
+  /** The newest complete graph. It keeps answering queries during a rebuild. */
+  #graph: DrivenGraph | undefined;
+  #status: SyncStatus = "wait-for-ready";
+  #sequence: number | undefined;
   #sending = false;
-  #stopped = false;
   #cancelTick: CancelTimer | undefined;
 
   constructor(options: CalcDriverOptions) {
     this.#options = options;
+    this.#state = { phase: "collecting", collector: new StartCollector(), isSaved: false, isComplete: false };
   }
 
   get status(): SyncStatus {
     return this.#status;
   }
 
-  /** True from the moment that the graph has everything. */
+  /** True once the first graph has the full contents. */
   get running(): boolean {
     return this.#graph !== undefined;
   }
 
-  /** How big the cluster is; undefined before the graph runs. */
+  /** The size of the cluster; undefined before the graph runs. */
   get stats(): CalcGraph["stats"] | undefined {
     return this.#graph?.stats;
   }
 
-  /** What an IP set stands for, for people; undefined where it is not known. */
   describeIpSet(id: string): IpSetDescription | undefined {
     return this.#graph?.describeIpSet?.(id);
   }
 
-  /** Keys gathered before the first in-sync. */
+  /** The number of keys that are waiting for a graph. */
   get collected(): number {
-    return this.#collector.size;
+    return this.#state.phase === "collecting" ? this.#state.collector.size : 0;
   }
 
-  /** What an earlier life had. Before anything else; it is there as if the source had sent it. */
+  /** Adds the saved state as if the source had sent it. Call it before the source starts. */
   hold(updates: readonly Update[]): void {
-    this.#collector.add(this.#options.validate(updates));
-    this.#isAsHeld = true;
+    if (this.#state.phase !== "collecting") return;
+    this.#state.collector.add(this.#options.validate(updates));
+    this.#state.isSaved = true;
   }
 
-  /** Does not wait for the source: begins with what there is. Without effect once a run has begun. */
+  /** Starts the graph without waiting for the source. Does nothing once it is running. */
   beginFromHeld(): Promise<void> {
-    return this.#queue.run(async () => {
-      if (this.#input !== undefined || this.#stopped) return;
-      this.#seenInSync = true;
-      await this.#begin();
-    });
+    return this.#queue.run(() => this.#begin());
   }
 
-  /**
-   * Begins anew with everything that `read` gives, which must be what the graph has. False: it gave false, and all is as
-   * it was.
-   */
+  /** Builds a new graph from `read`, which must supply the current contents. If it fails, returns false and keeps the old graph. */
   rebuild(read: (take: (updates: readonly Update[]) => void) => Promise<boolean>): Promise<boolean> {
     return this.#queue.run(async () => {
       const collector = new StartCollector();
-      if (this.#input === undefined || this.#stopped) return false;
-      if (!(await read((updates) => collector.add(this.#options.validate(updates))))) return false;
-      this.#collector = collector;
-      this.#isAsHeld = true;
-      this.#input = undefined;
-      this.#bucket = undefined;
-      this.#mark ??= this.#lastMark;
+      const isRead = await read((updates) => collector.add(this.#options.validate(updates)));
+      if (!isRead || this.#state.phase !== "running") return false;
+      this.#state = { phase: "collecting", collector, isSaved: true, isComplete: true };
       await this.#begin();
       return true;
     });
@@ -174,131 +161,120 @@ export class CalcDriver implements SourceCallbacks {
 
   onUpdates(received: readonly Update[]): Promise<void> {
     return this.#queue.run(async () => {
-      if (this.#stopped) return;
+      const state = this.#state;
+      if (state.phase === "stopped") return;
       const updates = this.#options.validate(received);
-      if (this.#input === undefined) {
-        this.#collector.add(updates);
-        this.#isAsHeld = false;
-        if (this.#seenInSync) await this.#begin();
+      if (state.phase === "collecting") {
+        state.collector.add(updates);
+        state.isSaved = false;
+        if (state.isComplete) await this.#begin();
         return;
       }
-      this.#feed(this.#input, updates);
-      this.#bucket?.onEvent();
+      const accepted = this.#feed(state.graph, state.parts, updates);
+      this.#options.store?.append(accepted);
+      state.bucket.onEvent();
       this.#maybeFlush();
     });
   }
 
   onStatusUpdated(status: SyncStatus): Promise<void> {
     return this.#queue.run(async () => {
-      if (this.#stopped) return;
+      const state = this.#state;
+      if (state.phase === "stopped") return;
       this.#status = status;
       this.#options.events.onStatus?.(status);
-      if (this.#input !== undefined) {
-        void this.#input.onStatusUpdated(status);
-        this.#bucket?.onEvent(status === "in-sync");
+      if (state.phase === "running") {
+        state.graph.onStatusUpdated(status);
+        state.bucket.onEvent(status === "in-sync");
         this.#maybeFlush();
-        return;
-      }
-      if (status !== "in-sync") return;
-      this.#seenInSync = true;
-      await this.#begin();
+      } else if (status === "in-sync") await this.#begin();
     });
   }
 
   onSequence(sequence: number): void {
-    this.#mark = sequence;
-    // Nothing waits for a flush: the place is reached by what was sent already.
-    if (this.#bucket?.dirty === false) this.#sendMark();
+    this.#sequence = sequence;
+    const state = this.#state;
+    if (state.phase !== "running") return;
+    // Another server may repeat a number, and needs its own acknowledgment.
+    state.isMarked = false;
+    if (!state.bucket.dirty) this.#sendMark(state);
   }
 
-  /** Gives the dataplane nothing more. */
   stop(): void {
-    this.#stopped = true;
+    this.#state = { phase: "stopped" };
     this.#cancelTick?.();
   }
 
   async #begin(): Promise<void> {
-    const { clock, hostname, begin } = this.#options;
-    const parts = await begin({ updates: this.#collector.values(), isAsHeld: this.#isAsHeld });
-    if (parts === undefined || this.#stopped) return;
-    const makeGraph = this.#options.makeGraph ?? ((options: CalcGraphOptions) => new CalcGraph(options));
-    const graph = makeGraph({
-      hostname,
-      config: parts.graph,
-      parametersOf: felixParametersOf,
-      sink: (message) => this.#onMessage(message),
-    });
-    const next = parts.tee?.wrap(graph) ?? graph;
-    const input: SyncerCallbacks = {
-      onStatusUpdated: (status) => next.onStatusUpdated(status),
-      onUpdates: (updates) => next.onUpdates(updates.map(parts.filter)),
-    };
-    void input.onStatusUpdated("resync");
-    for (const slice of this.#collector.drain(FEED_SLICE)) {
-      this.#feed(input, slice);
-      await parts.tee?.whenSaved();
-      // A big cluster takes seconds: timers and sockets get their turn.
+    const { begin, clock, events, hostname, store, makeGraph = (options) => new CalcGraph(options) } = this.#options;
+    const state = this.#state;
+    if (state.phase !== "collecting") return;
+    state.isComplete = true;
+    const parts = await begin(state.collector.values());
+    if (parts === undefined || this.#state !== state) return;
+    const graph = makeGraph({ hostname, config: parts.graph, sink: (message) => this.#onMessage(message) });
+    const base = state.isSaved ? undefined : store?.begin();
+    graph.onStatusUpdated("resync");
+    for (const slice of state.collector.drain(FEED_SLICE)) {
+      const accepted = this.#feed(graph, parts, slice);
+      await base?.write(accepted);
+      // A large cluster takes seconds, so yield to timers and sockets.
       await new Promise<void>((resolve) => setImmediate(resolve));
+      if (this.#state !== state) return;
     }
-    void input.onStatusUpdated("in-sync");
-    parts.tee?.complete();
-    this.#parts = parts;
+    graph.onStatusUpdated("in-sync");
+    void base?.done();
+    const bucket = new FlushBucket(clock.monotonicMs());
+    bucket.onEvent(true);
     this.#graph = graph;
-    this.#input = input;
-    this.#bucket = new FlushBucket(clock.monotonicMs());
-    this.#bucket.onEvent(true);
-    this.#options.events.onRunning?.();
+    this.#state = { phase: "running", graph, parts, bucket, isMarked: false };
+    events.onRunning?.();
     this.#maybeFlush();
   }
 
-  #feed(input: SyncerCallbacks, updates: readonly Update[]): void {
+  /** Returns the updates as the graph received them. */
+  #feed(graph: DrivenGraph, { filter }: RunParts, updates: readonly Update[]): readonly Update[] {
     const { clock, events } = this.#options;
     const startMs = clock.monotonicMs();
-    void input.onUpdates(updates);
+    const accepted = updates.map(filter);
+    graph.onUpdates(accepted);
     events.onProcessed?.(updates, clock.monotonicMs() - startMs);
+    return accepted;
   }
 
   #maybeFlush(): void {
-    const bucket = this.#bucket;
-    if (bucket === undefined || this.#stopped) return;
-    bucket.onTick(this.#options.clock.monotonicMs());
-    if (!this.#sending && bucket.takeFlush()) this.#flush();
-    if (bucket.dirty && !this.#sending) this.#armTick();
-  }
-
-  #armTick(): void {
-    this.#cancelTick ??= this.#options.clock.after(TICK_MS, () => {
+    const state = this.#state;
+    if (state.phase !== "running") return;
+    const { clock } = this.#options;
+    state.bucket.onTick(clock.monotonicMs());
+    if (!this.#sending && state.bucket.takeFlush()) this.#flush(state);
+    if (this.#sending || !state.bucket.dirty) return;
+    this.#cancelTick ??= clock.after(TICK_MS, () => {
       this.#cancelTick = undefined;
       this.#maybeFlush();
     });
   }
 
-  #flush(): void {
-    const { clock, events } = this.#options;
-    const startMs = clock.monotonicMs();
-    this.#graph?.flush();
-    const messages = this.#out;
-    this.#out = [];
-    events.onFlushed?.(messages, clock.monotonicMs() - startMs);
+  #flush(state: Running): void {
+    state.graph.flush();
+    const messages = this.#out.splice(0);
+    this.#options.events.onFlushed?.(messages);
     if (messages.length > 0) {
       this.#sending = true;
-      const sent = this.#parts?.dataplane.send(messages) ?? Promise.resolve();
-      // A dataplane that fails says so by itself; here it only must not hold the graph back.
-      void sent
-        .catch(() => {})
-        .then(() => {
-          this.#sending = false;
-          this.#maybeFlush();
-        });
+      const resume = (): void => {
+        this.#sending = false;
+        this.#maybeFlush();
+      };
+      // The dataplane reports its own failures.
+      state.parts.dataplane.send(messages).then(resume, resume);
     }
-    this.#sendMark();
+    this.#sendMark(state);
   }
 
-  #sendMark(): void {
-    if (this.#mark === undefined || this.#stopped) return;
-    this.#parts?.dataplane.mark(this.#mark);
-    this.#lastMark = this.#mark;
-    this.#mark = undefined;
+  #sendMark(state: Running): void {
+    if (state.isMarked || this.#sequence === undefined) return;
+    state.isMarked = true;
+    state.parts.dataplane.mark(this.#sequence);
   }
 
   #onMessage(message: CalcMessage): void {

@@ -14,6 +14,8 @@ export function datastoreOf(config: FelixConfig, env: Readonly<Record<string, st
   return datastoreConfigFromEnvironment(
     {
       ...withEtcdSettings(env, config),
+      // The variable itself may be invalid and replaced by its last good value.
+      ...(env["FELIX_INTERFACEPREFIX"] && { FELIX_INTERFACEPREFIX: config.InterfacePrefix.join() }),
       ...(config.DatastoreType !== "" && { FELIX_DATASTORETYPE: config.DatastoreType }),
     },
     "FELIX_",

@@ -1,3 +1,4 @@
+import { felixParametersOf } from "@bulrush/config";
 import type {
   BGPConfigurationResource,
   EndpointSliceResource,
@@ -45,7 +46,7 @@ export interface CalcGraphOptions {
   readonly sink: (message: CalcMessage) => void;
   /** Default: {@link DEFAULT_CALC_CONFIG}, field by field. */
   readonly config?: Partial<CalcGraphConfig>;
-  /** Reads a FelixConfiguration that selects nodes. Default: they set nothing. */
+  /** Reads a FelixConfiguration that has a node selector. Defaults to `felixParametersOf`. */
   readonly parametersOf?: ParametersOf;
 }
 
@@ -160,7 +161,7 @@ export class CalcGraph {
     this.#passthrough = new Passthrough(this.#sequencer);
     this.#profiles = new ProfileDecoder(this.#sequencer);
     this.#encapsulation = new EncapsulationResolver(this.#sequencer, config);
-    this.#config = new ConfigBatcher(this.#sequencer, options.parametersOf ?? (() => new Map()));
+    this.#config = new ConfigBatcher(this.#sequencer, options.parametersOf ?? felixParametersOf);
     if (options.hostname !== "*" && needsRoutes(config))
       this.#routes = new L3RouteResolver(this.#sequencer, options.hostname);
     if (config.vxlanEnabled || config.vxlanEnabledV6) this.#vteps = new VxlanResolver(this.#sequencer);

@@ -1,4 +1,4 @@
-import { type ConfigLayer, datastoreLayers, type FelixConfig, felixParametersOf } from "@bulrush/config";
+import { type ConfigLayer, datastoreLayers, type FelixConfig } from "@bulrush/config";
 import type { Update } from "@bulrush/model";
 import type { Encapsulation } from "@bulrush/proto";
 import { CalcGraph } from "./calc-graph.ts";
@@ -66,7 +66,6 @@ function runGraph(inputs: readonly Update[], hostname: string, config: Partial<C
   const graph = new CalcGraph({
     hostname,
     config,
-    parametersOf: felixParametersOf,
     sink(message) {
       if (message.msg === "DatastoreNotReady") result.isReady = false;
       else if (message.msg === "ConfigUpdate") result.layers = datastoreLayers(message.source_to_raw_config);

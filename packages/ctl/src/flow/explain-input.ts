@@ -1,5 +1,5 @@
 import { type DataplaneState, probeSettings } from "@bulrush/calc";
-import { felixParametersOf, loadFelixConfig } from "@bulrush/config";
+import { loadFelixConfig } from "@bulrush/config";
 import {
   Explainer as FlowExplainer,
   type ExplainerOptions,
@@ -35,7 +35,6 @@ type FlowTargets = ReturnType<typeof targetsOf> & { readonly note?: string };
 /** The graph with every host's endpoints in it, and what it has sent: the same that an agent would program. */
 export async function explainerFor({ updates, resources }: Omit<World, "problems">): Promise<Explainer> {
   const options: ExplainerOptions = {
-    parametersOf: felixParametersOf,
     failsafe: failsafePortsOf(updates),
     deletedByStaged: deletedByStaged(resources.map(({ resource }) => resource)),
   };

@@ -1,5 +1,4 @@
 import { CalcGraph, type CalcGraphConfig, type CalcMessage } from "@bulrush/calc";
-import { felixParametersOf } from "@bulrush/config";
 import type { Update } from "@bulrush/model";
 
 /** A graph that is in sync with `updates`, after its flush. `sink` gets all messages in the order sent. */
@@ -9,7 +8,7 @@ export function graphInSync(
   sink: (message: CalcMessage) => void,
   config: Partial<CalcGraphConfig> = {},
 ): CalcGraph {
-  const graph = new CalcGraph({ hostname, sink, config, parametersOf: felixParametersOf });
+  const graph = new CalcGraph({ hostname, sink, config });
   graph.onStatusUpdated("resync");
   graph.onUpdates(updates);
   graph.onStatusUpdated("in-sync");

@@ -1,5 +1,4 @@
 import { CalcGraph, type CalcMessage } from "@bulrush/calc";
-import { felixParametersOf } from "@bulrush/config";
 import type { SyncerCallbacks, SyncStatus, Update } from "@bulrush/model";
 import { agentConfigFor } from "./graph-config.ts";
 
@@ -42,7 +41,6 @@ export class StreamedHost implements SyncerCallbacks {
       this.#graph = new CalcGraph({
         hostname: this.#hostname,
         config: agentConfigFor(updates, this.#hostname).graph,
-        parametersOf: felixParametersOf,
         sink: (message) => void this.#sent.push(message),
       });
       this.#graph.onStatusUpdated("resync");

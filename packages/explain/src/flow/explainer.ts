@@ -1,4 +1,4 @@
-import { CalcGraph, type CalcGraphConfig, type ParametersOf, DataplaneState } from "@bulrush/calc";
+import { CalcGraph, type CalcGraphConfig, DataplaneState } from "@bulrush/calc";
 import type { Update } from "@bulrush/model";
 import { Directory } from "./directory.ts";
 import { type ExplainDetails, explainFlow } from "./explain-flow.ts";
@@ -8,8 +8,6 @@ import type { Flow, FlowVerdict } from "./flow.ts";
 /** What an answer depends on beside the datastore's contents. Default: as on a host without settings. */
 export interface ExplainerOptions {
   readonly config?: Partial<CalcGraphConfig>;
-  /** As in CalcGraphOptions. */
-  readonly parametersOf?: ParametersOf;
   /** Ports that host endpoints always let through. Default: none. */
   readonly failsafe?: FailsafePorts;
   /**
@@ -34,7 +32,7 @@ export class Explainer {
   #isInSync = false;
 
   constructor(options: ExplainerOptions = {}) {
-    const { config, parametersOf, failsafe } = options;
+    const { config, failsafe } = options;
     this.#deletedByStaged = options.deletedByStaged ?? new Set();
     this.#failsafe = failsafe ?? { inbound: [], outbound: [] };
     this.#graph = new CalcGraph({
@@ -43,7 +41,6 @@ export class Explainer {
         if (message.msg !== "DatastoreNotReady") this.state.apply(message);
       },
       ...(config && { config }),
-      ...(parametersOf && { parametersOf }),
     });
   }
 

@@ -5,18 +5,12 @@ import { createServer, type Server, type ServerOptions } from "node:https";
 import type { Socket } from "node:net";
 import { createSecureContext, type SecureContextOptions, TLSSocket } from "node:tls";
 import { messageOf } from "@bulrush/base";
+import type { FelixConfig } from "@bulrush/config";
 import { ServiceError } from "../errors.ts";
 import type { Logger } from "../log/logger.ts";
 
-/** As upstream's PrometheusMetricsClientAuth has them. */
-export const CLIENT_AUTH_MODES = [
-  "NoClientCert",
-  "RequireAnyClientCert",
-  "VerifyClientCertIfGiven",
-  "RequireAndVerifyClientCert",
-] as const;
 /** Whether a client has to show a certificate, and whether that is verified; upstream's words, which are Go's. */
-export type ClientAuthMode = (typeof CLIENT_AUTH_MODES)[number];
+export type ClientAuthMode = Exclude<FelixConfig["PrometheusMetricsClientAuth"], "">;
 
 /** Files are read again when they change: a new certificate needs no restart. */
 export interface HttpTlsOptions {
