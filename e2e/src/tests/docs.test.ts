@@ -5,7 +5,7 @@ import { existsSync, globSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { FELIX_TABLE } from "@bulrush/config";
-import { DATASTORE_ERROR_CODES } from "@bulrush/datastore";
+import { DATASTORE_ERROR_CODES } from "@bulrush/datastore/testing";
 import { TYPHA_TABLE } from "@bulrush/typha";
 import { SCENARIOS } from "../scenarios/registry.ts";
 import { REPOSITORY } from "../harness/paths.ts";

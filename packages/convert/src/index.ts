@@ -1,4 +1,4 @@
-export { type Converted, convertResources } from "./store/convert-resources.ts";
+export { convertResources } from "./store/convert-resources.ts";
 export { type ConversionOptions, toItem } from "./boundary/datastore.ts";
 export { createWireValidator } from "./boundary/wire.ts";
 export type { ConvertedItem, ItemKey } from "./item/item.ts";

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { systemClock } from "@bulrush/base";
-import { type Converted, convertResources, formatProblem } from "@bulrush/convert";
+import { convertResources, formatProblem } from "@bulrush/convert";
 import { formatValue, type Policy, type Resource, type Update } from "@bulrush/model";
 import { tempDirectory } from "@bulrush/testkit";
 import { loadManifests } from "./manifest/load.ts";
@@ -13,7 +13,7 @@ import { felixSyncer } from "./syncer/syncer.ts";
 
 const FIXTURE = fileURLToPath(new URL("../testdata/all-kinds.yaml", import.meta.url));
 
-async function convertFixture(): Promise<Converted> {
+async function convertFixture() {
   const { resources, problems } = await loadManifests(FIXTURE);
   assert.deepEqual(problems, []);
   return convertResources(resources);

@@ -1,4 +1,5 @@
-import type { DatastoreDriver, Item, ListPage, WatchStream } from "@bulrush/datastore";
+import type { DatastoreDriver, ListPage, WatchStream } from "@bulrush/datastore";
+import type { Item } from "@bulrush/datastore/testing";
 import type { Resource } from "@bulrush/model";
 
 /** The host under measure, and the name of all others. */

@@ -2,13 +2,11 @@ import type { Resource } from "@bulrush/model";
 import {
   type DatastoreDriver,
   DatastoreError,
-  type Item,
   type ListPage,
-  type ListRequest,
   type WatchEvent,
-  type WatchRequest,
   type WatchStream,
 } from "@bulrush/datastore";
+import type { Item, ListRequest, WatchRequest } from "@bulrush/datastore/testing";
 import type { Problem } from "@bulrush/convert";
 import type { FleetStore, StoreLink } from "./fleet-store.ts";
 

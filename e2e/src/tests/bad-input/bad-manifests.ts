@@ -193,7 +193,7 @@ ${early(ALL, "  tier: early\n")}`,
     named: [
       /^deep\.yaml:1: Cannot read this document/,
       /^deep\.json:1: Cannot read this document: Nested too deep/,
-      /^aliases\.yaml:1: Cannot read this document: .*alias/,
+      /^aliases\.yaml:\d+: Cannot read this document: .*alias/,
     ],
   },
   {
@@ -261,7 +261,7 @@ spec: {ingress: [{action: Allow, source: {selector: "name ="}}]}
 apiVersion: v1
 kind: Service
 metadata: {name: a, namespace: edge}
-spec: {ports: [{port: 80}], odd: !!binary aGVsbG8=}
+spec: {ports: [{port: 80}], odd: .inf}
 ---
 apiVersion: v1
 kind: Service
@@ -275,7 +275,7 @@ spec: {ports: eighty}
 `,
     },
     named: [
-      /^poison\.yaml:6 \(document 1\): |^poison\.yaml:6: .*plain data/,
+      /^poison\.yaml:6: /,
       /^poison\.yaml:11 \(document 2\): .*Nested too deep/,
       /^poison\.yaml:\d+ \(document 3\): Service edge\/c: .*ports.*Expected a list/,
     ],

@@ -4,13 +4,12 @@ import {
   type DatastoreDriver,
   datastoreCodeOf,
   type DatastoreWriter,
-  type EtcdDatastoreConfig,
-  type Item,
   openDatastore,
   openDatastoreWriter,
   type WatchEvent,
   type WatchStream,
 } from "@bulrush/datastore";
+import type { EtcdDatastoreConfig, Item } from "@bulrush/datastore/testing";
 import type { DatastoreKind, Resource } from "@bulrush/model";
 
 const LIMIT_MS = 120_000;

@@ -7,11 +7,11 @@ import {
   createSyncer,
   type DatastoreConfig,
   type DatastoreDriver,
-  type DatastoreLogger,
   openDatastore,
   openDatastoreWriter,
   type Syncer,
 } from "@bulrush/datastore";
+import type { DatastoreLogger } from "@bulrush/datastore/testing";
 import { resourceIdOf } from "@bulrush/convert";
 import { CALICO_CRD_V1, CALICO_V3, type Resource, type SyncStatus, type Update } from "@bulrush/model";
 import { FaultProxy, waitFor } from "@bulrush/testkit";

@@ -62,7 +62,7 @@ const DASH = 45;
  */
 export function workloadInterfaceName(namespace: string, pod: string, prefixes = "cali"): string {
   const prefix = prefixes.split(",")[0]?.trim() || "cali";
-  const digest = sha1(`${namespace}.${pod}`).subarray(0, 6);
-  const hex = Array.from(digest, (byte) => byte.toString(16).padStart(2, "0")).join("");
+  const digest = sha1(`${namespace}.${pod}`);
+  const hex = new DataView(digest.buffer, digest.byteOffset).getBigUint64(0).toString(16).padStart(16, "0");
   return [prefix, hex.slice(0, 11)].join("");
 }
