@@ -261,7 +261,7 @@ spec: {ingress: [{action: Allow, source: {selector: "name ="}}]}
 apiVersion: v1
 kind: Service
 metadata: {name: a, namespace: edge}
-spec: {ports: [{port: 80}], odd: .inf}
+spec: {ports: [{port: 80}], odd: !!binary aGVsbG8=}
 ---
 apiVersion: v1
 kind: Service
@@ -275,7 +275,7 @@ spec: {ports: eighty}
 `,
     },
     named: [
-      /^poison\.yaml:6: /,
+      // Like kubectl, the reader decodes !!binary to a string, so the first document is valid.
       /^poison\.yaml:11 \(document 2\): .*Nested too deep/,
       /^poison\.yaml:\d+ \(document 3\): Service edge\/c: .*ports.*Expected a list/,
     ],

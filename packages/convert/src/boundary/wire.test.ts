@@ -71,14 +71,14 @@ const INVALID_CONDITIONS: readonly object[] = [
 
 for (const condition of INVALID_CONDITIONS) {
   test(`drops allow and log rules and widens other rules with ${JSON.stringify(condition)}`, () => {
-    const rules = ["allow", "", "log", "deny", "next-tier", "alow"].map((action) => ({
+    const rules = ["allow", "log", "", "deny", "next-tier", "alow"].map((action) => ({
       action,
       protocol: "tcp",
       ...condition,
     }));
     const [policy] = send(POLICY, { ...GOOD, inbound_rules: rules }).values as Policy[];
     const deny = { action: "deny", protocol: "tcp" };
-    assert.deepEqual(policy?.inbound_rules, [deny, deny, deny]);
+    assert.deepEqual(policy?.inbound_rules, [deny, deny, deny, deny]);
   });
 }
 

@@ -15,8 +15,6 @@ export interface PolicySyntax {
   readonly hints: readonly string[];
   /** The deny action. Absent if the format only has allow rules. */
   readonly deny?: string;
-  /** Whether a rule without an action allows. */
-  readonly allowsByDefault: boolean;
   /** Maps an invalid field of a rule to the conditions to remove, so that the rule matches a superset of packets. */
   readonly conditionsOf: (path: FieldPath) => FieldPath[];
 }
@@ -34,7 +32,6 @@ export const CALICO_SYNTAX: PolicySyntax = {
   flags: ["applyOnForward", "doNotTrack", "preDNAT"],
   hints: ["performanceHints", "stagedAction"],
   deny: "Deny",
-  allowsByDefault: false,
   conditionsOf(path) {
     const [side, field] = path;
     if ((side !== "source" && side !== "destination") || field === undefined) return [path.slice(0, 1)];
@@ -50,7 +47,6 @@ export const KUBERNETES_SYNTAX: PolicySyntax = {
   selectors: ["podSelector"],
   types: { field: "policyTypes", values: ["Ingress", "Egress"] },
   hints: ["stagedAction"],
-  allowsByDefault: true,
   conditionsOf: () => [],
 };
 
@@ -61,7 +57,6 @@ export const CLUSTER_SYNTAX: PolicySyntax = {
   order: "priority",
   hints: [],
   deny: "Deny",
-  allowsByDefault: false,
   // As in Calico, a rule with invalid ports denies every peer.
   conditionsOf: (path) => (path[0] === "protocols" ? [["protocols"], ["from"], ["to"]] : [path.slice(0, 1)]),
 };
@@ -76,7 +71,6 @@ export const V1_SYNTAX: PolicySyntax = {
   flags: ["apply_on_forward", "untracked", "pre_dnat"],
   hints: ["namespace", "performance_hints", "staged_action", "annotations"],
   deny: "deny",
-  allowsByDefault: true,
   // A service without its namespace would match nothing.
   conditionsOf: ([field = ""]) => [[field], [String(field).replace(/_service_ns$/, "_service")]],
 };

@@ -224,7 +224,7 @@ test("a policy with one unreadable place lets through nothing that it was meant 
         const spec = changed(meant.spec, place, isExtra ? withSurprise : () => part);
         const resource: Resource = { ...meant, spec };
         const { policy: found, isNamed } = make(resource);
-        const refused = validateResource(resource).filter(isBlocking);
+        const refused = validateResource(applyDefaults(resource)).filter(isBlocking);
         // What is right is another policy, which may let through what it likes.
         if (!isNamed && refused.length === 0) return;
         closed++;

@@ -71,18 +71,15 @@ export function failClosedPolicy(syntax: PolicySyntax, written: unknown, findInv
 
 /** Returns the rule, a deny rule that matches at least the same packets, or nothing. */
 function failClosedRule(syntax: PolicySyntax, rule: unknown, findInvalid: FindInvalid, denyOnly: boolean): unknown[] {
-  const action = actionOf(syntax, rule);
-  if (findInvalid(rule).length === 0 && (!denyOnly || action === "log")) return [rule];
+  const isValid = findInvalid(rule).length === 0;
+  const written = isObject(rule) && typeof rule["action"] === "string" ? rule["action"].toLowerCase() : "";
+  // A valid rule without an action allows. In an invalid rule, the action may have been lost or misspelled.
+  const action = written || (isValid ? "allow" : "deny");
+  if (isValid && (!denyOnly || action === "log")) return [rule];
   if (syntax.deny === undefined || ["allow", "accept", "log"].includes(action)) return [];
   const denyAll = { action: syntax.deny };
   const { value, invalid } = prune({ ...(isObject(rule) && rule), ...denyAll }, findInvalid, syntax.conditionsOf);
   return [invalid.some((path) => path.length === 0) ? denyAll : value];
-}
-
-function actionOf({ allowsByDefault }: PolicySyntax, rule: unknown): string {
-  const action = isObject(rule) ? (rule["action"] ?? "") : undefined;
-  if (action === "" && allowsByDefault) return "allow";
-  return typeof action === "string" ? action.toLowerCase() : "";
 }
 
 function selectorAt({ selectors }: PolicySyntax, path: FieldPath): FieldPath | undefined {

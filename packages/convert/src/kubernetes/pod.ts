@@ -139,7 +139,7 @@ function convert(pod: PodResource, options: PodConversionOptions, issues: Issue[
 }
 
 function metadataOf(pod: PodResource, namespace: string, account: string): ResourceMetadata {
-  const { uid, resourceVersion, generateName, creationTimestamp, annotations = {} } = pod.metadata;
+  const { uid, resourceVersion, generateName, creationTimestamp, annotations } = pod.metadata;
   const labels: Record<string, string> = { ...pod.metadata.labels };
   labels[NAMESPACE_LABEL] = namespace;
   labels[ORCHESTRATOR_LABEL] = "k8s";
@@ -152,7 +152,7 @@ function metadataOf(pod: PodResource, namespace: string, account: string): Resou
   const kept: Record<string, string> = {};
   let hasKept = false;
   for (const name of KEPT_ANNOTATIONS) {
-    const text = annotations[name];
+    const text = annotations?.[name];
     if (text === undefined) continue;
     kept[name] = text;
     hasKept = true;

@@ -77,7 +77,7 @@ function workloadEndpointOf(
   if (spec.ipv6Gateway) endpoint.ipv6_gateway = normalizeAddress(spec.ipv6Gateway);
   const ports = namedPorts(spec.ports ?? []);
   if (ports.length > 0) endpoint.ports = parts.plain(ports);
-  if (metadata.generateName) endpoint.generate_name = parts.text(metadata.generateName);
+  if (typeof metadata.generateName === "string") endpoint.generate_name = parts.text(metadata.generateName);
   if (spec.allowSpoofedSourcePrefixes?.length)
     endpoint.allow_spoofed_source_ips = spec.allowSpoofedSourcePrefixes.map(normalizeCidr);
   const annotations = sortedMap(metadata.annotations ?? {});

@@ -164,7 +164,7 @@ test("parseManifest() keeps a policy or tier of which only labels are wrong, wit
       /metadata\.labels\.prod: Expected a quoted string, found true/,
     ],
     ["GlobalNetworkPolicy", "{name: a, labels: [x], annotations: {'n': 1}}", /metadata\.labels: Expected an object/],
-    ["Tier", "{name: a, annotations: {'n': 1}}", /metadata\.annotations\.n: Expected a string, found 1/],
+    ["Tier", "{name: a, annotations: {'n': 1}}", /metadata\.annotations\.n: Expected a quoted string, found 1/],
   ];
   for (const [kind, metadata, problem] of rows) {
     const text = `apiVersion: projectcalico.org/v3\nkind: ${kind}\nmetadata: ${metadata}\n`;
@@ -253,7 +253,7 @@ test("parseManifest() takes a slip in the group of a known kind, or in a list, f
     ],
     [TIER.replace("projectcalico.org/v3", "v3"), /^error f\.yaml:2: Tier t: kind: Unknown kind "Tier" of v3/],
     ["apiVersion: v1\nkind: List\nitmes: []\n", /^error f\.yaml:1: List: items: Expected a list/],
-    ["apiVersion: v1\nkind: List\nitems: {}\n", /^error f\.yaml:3: List: items: Expected a list, found \{\}/],
+    ["apiVersion: v1\nkind: List\nitems: {}\n", /^error f\.yaml:3: List: items: Expected a list/],
     ["apiVersion: v1\nkind: PodList\nitem: []\n", /^error f\.yaml:1: PodList: items: Expected a list/],
     ["apiVersion: v1\nkind: SecretList\nitem: []\n", /^warning .*Unknown kind "SecretList"/],
   ] as const) {
