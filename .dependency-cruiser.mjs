@@ -14,8 +14,18 @@ const LAYERS = [
 
 /** Folders of `src` from the lowest to the highest, for packages that have layers of their own. */
 const FOLDER_LAYERS = {
-  dataplane: [["api"], ["kernel"], ["features"], ["loop"], ["worker"]],
   convert: [["item"], ["fail-closed", "kubernetes"], ["v1"], ["boundary"], ["store"]],
+  dataplane: [
+    ["api", "config"],
+    ["kernel"],
+    ["core"],
+    ["features/iptables-cleanup", "features/policy", "features/protection", "features/sysctls"],
+    ["features/flow-log", "features/flow-offload", "features/flow-recheck", "features/qos", "features/routes"],
+    ["features/endpoint-status", "features/overlay", "features/pod-discovery", "features/reachability"],
+    ["features/wireguard"],
+    ["cleanup", "loop"],
+    ["worker"],
+  ],
   datastore: [["api"], ["manifest", "syncer"], ["drivers"]],
   typha: [["cache"], ["server"], ["pipeline"], ["rebalance"], ["admin"]],
 };

@@ -3,7 +3,6 @@ import { join } from "node:path";
 import { seededRandom, systemClock } from "@bulrush/base";
 import { MessageWriter, NETLINK_NETFILTER, NetlinkSocket } from "@bulrush/netlink";
 import {
-  encodeTransaction,
   formatRuleset,
   type NftConnection,
   openNftConnection,
@@ -11,6 +10,7 @@ import {
   type TableState,
   Transaction,
 } from "@bulrush/nftables";
+import { encodeTransaction } from "@bulrush/nftables/testing";
 import type { ToDataplane } from "@bulrush/proto";
 import { tempDirectory } from "@bulrush/testkit";
 import { type BenchRow, digits, median } from "@bulrush/testkit/bench";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { hasErrno, isAlreadyExists, isNotFound, NETLINK_ERROR_CODES, NetlinkError } from "./errors.ts";
+import { hasErrno, isNotFound, NETLINK_ERROR_CODES, NetlinkError } from "./errors.ts";
 import { errnoName } from "./system/errno.ts";
 
 test("README lists every error code, and no other", () => {
@@ -11,11 +11,11 @@ test("README lists every error code, and no other", () => {
   assert.deepEqual(new Set(listed), new Set(Object.values(NETLINK_ERROR_CODES)));
 });
 
-test("isNotFound() and isAlreadyExists() look at the errno", () => {
+test("isNotFound() and hasErrno() look at the errno", () => {
   const error = (name: string): NetlinkError =>
     new NetlinkError("x", { code: "NETLINK_REFUSED", op: "x", errno: 1, errnoName: name });
   for (const name of ["ENOENT", "ESRCH", "ENODEV", "EADDRNOTAVAIL"]) assert.ok(isNotFound(error(name)), name);
-  assert.ok(isAlreadyExists(error("EEXIST")));
+  assert.ok(hasErrno(error("EEXIST"), "EEXIST"));
   assert.ok(!isNotFound(error("EEXIST")));
   assert.ok(hasErrno(error("EBUSY"), "EPERM", "EBUSY"));
   assert.ok(!hasErrno(new Error("EBUSY"), "EBUSY"));

@@ -86,8 +86,3 @@ export function hasErrno(error: unknown, ...names: readonly string[]): boolean {
 export function isNotFound(error: unknown): boolean {
   return hasErrno(error, "ENOENT", "ESRCH", "ENODEV", "EADDRNOTAVAIL");
 }
-
-/** True for EEXIST, of whatever kind of object. */
-export function isAlreadyExists(error: unknown): boolean {
-  return hasErrno(error, "EEXIST");
-}

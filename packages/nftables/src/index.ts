@@ -1,38 +1,12 @@
 export type { NftConnection } from "./connection.ts";
 export { shareStatement } from "./compile/shared-statement.ts";
 export { ruleKey } from "./compile/rule-key.ts";
-export {
-  failedWith,
-  NFT_ERROR_CODES,
-  NftError,
-  type NftErrorCode,
-  type NftErrorOptions,
-  type NftFailure,
-} from "./errors.ts";
-export { FakeNft, type FakeNftOptions } from "./fake/fake-nft.ts";
-export { formatRule } from "./format/format-rule.ts";
+export { failedWith, NFT_ERROR_CODES, NftError } from "./errors.ts";
 export { formatRuleset } from "./format/format-ruleset.ts";
-export { encodeTransaction } from "./kernel/encode-transaction.ts";
-export { type NftConnectionOptions, openNftConnection } from "./kernel/open-nft-connection.ts";
-export {
-  describeOperation,
-  type FlowtableShape,
-  type MapShape,
-  type NftOperation,
-  type RuleHandle,
-  type SetShape,
-  type TableRef,
-} from "./operation.ts";
+export { openNftConnection } from "./kernel/open-nft-connection.ts";
+export type { NftOperation, SetShape, TableRef } from "./operation.ts";
 export { planTable } from "./plan/plan-table.ts";
-export type {
-  ChainReadback,
-  CountedRule,
-  FlowtableReadback,
-  MapReadback,
-  RuleReadback,
-  SetReadback,
-  TableReadback,
-} from "./readback.ts";
+export type { CountedRule, FlowtableReadback, TableReadback } from "./readback.ts";
 export type {
   BaseChain,
   ChainState,

@@ -15,8 +15,6 @@ export interface SetShape {
   readonly interval: boolean;
   /** See {@link SetState.size}. */
   readonly size?: number;
-  /** See {@link SetState.dynamic}. */
-  readonly dynamic?: boolean;
 }
 
 /** A verdict map without its elements. */
@@ -62,22 +60,6 @@ export type NftOperation =
   | { readonly kind: "flush-chain"; readonly table: TableRef; readonly chain: string }
   /** At the end of the chain. */
   | { readonly kind: "add-rule"; readonly table: TableRef; readonly chain: string; readonly rule: RuleState }
-  /** In front of the rule `before`, or at the chain's beginning. */
-  | {
-      readonly kind: "insert-rule";
-      readonly table: TableRef;
-      readonly chain: string;
-      readonly rule: RuleState;
-      readonly before?: RuleHandle;
-    }
-  /** In the same place, under a new handle, counters at zero. */
-  | {
-      readonly kind: "replace-rule";
-      readonly table: TableRef;
-      readonly chain: string;
-      readonly handle: RuleHandle;
-      readonly rule: RuleState;
-    }
   | { readonly kind: "delete-rule"; readonly table: TableRef; readonly chain: string; readonly handle: RuleHandle }
   | { readonly kind: "add-set"; readonly table: TableRef; readonly set: SetShape; readonly exclusive?: boolean }
   | { readonly kind: "delete-set"; readonly table: TableRef; readonly set: string }
@@ -134,9 +116,7 @@ export function describeOperation(operation: NftOperation): string {
     case "delete-chain":
     case "flush-chain":
     case "add-rule":
-    case "insert-rule":
       return `${where} ${operation.chain}`;
-    case "replace-rule":
     case "delete-rule":
       return `${where} ${operation.chain} handle ${operation.handle}`;
     case "add-set":

@@ -68,15 +68,6 @@ export class Transaction {
     return this.#one({ kind: "add-rule", table, chain, rule });
   }
 
-  /** Without `before`, at the chain's beginning. */
-  insertRule(table: TableRef, chain: string, rule: RuleState, before?: RuleHandle): this {
-    return this.#one({ kind: "insert-rule", table, chain, rule, ...(before === undefined ? {} : { before }) });
-  }
-
-  replaceRule(table: TableRef, chain: string, handle: RuleHandle, rule: RuleState): this {
-    return this.#one({ kind: "replace-rule", table, chain, handle, rule });
-  }
-
   deleteRule(table: TableRef, chain: string, handle: RuleHandle): this {
     return this.#one({ kind: "delete-rule", table, chain, handle });
   }

@@ -1,4 +1,5 @@
 import { openRouteConnection } from "@bulrush/netlink";
+import { withNetworkNamespace } from "@bulrush/netlink/testing";
 import { openNftConnection } from "@bulrush/nftables";
 import type { NetNamespace } from "../lab/namespace.ts";
 
@@ -13,7 +14,7 @@ export interface KernelObjects {
 }
 
 export function countKernelObjects(namespace: NetNamespace): KernelObjects {
-  const nft = openNftConnection({ namespace: namespace.path });
+  const nft = withNetworkNamespace(namespace.path, openNftConnection);
   const routes = namespace.run(() => openRouteConnection());
   try {
     const tables = (["ip", "ip6"] as const).flatMap((family) => nft.readTable(family, "calico") ?? []);

@@ -1,11 +1,12 @@
 import { join } from "node:path";
 import type { Resource } from "@bulrush/model";
+import { withNetworkNamespace } from "@bulrush/netlink/testing";
 import { openNftConnection } from "@bulrush/nftables";
 import { runningPod } from "../resources.ts";
 import type { LabNetwork } from "./network.ts";
 import { LabSession } from "./session.ts";
-import { writeManifest } from "./write-manifest.ts";
 import { Traffic, type TrafficFlow, type TrafficKind, type TrafficReport } from "./traffic.ts";
+import { writeManifest } from "./write-manifest.ts";
 
 /**
  * A server on one host that one client may reach and another may not, with traffic of every kind between them: what the
@@ -128,7 +129,7 @@ export function checkTraffic(reports: readonly TrafficReport[], what: string, ga
 export function nftGeneration(session: HasNetwork, host: string): number {
   const namespace = session.cluster.network.host(host)?.namespace;
   if (namespace === undefined) throw new Error(`The lab lacks ${host}`);
-  const nft = openNftConnection({ namespace: namespace.path });
+  const nft = withNetworkNamespace(namespace.path, openNftConnection);
   try {
     return nft.generation();
   } finally {

@@ -1,5 +1,6 @@
 import { must } from "@bulrush/base";
-import { type LinkChange, openRouteConnection, type RouteConnection, type RouteOperation } from "@bulrush/netlink";
+import { openRouteConnection, type RouteConnection, type RouteOperation } from "@bulrush/netlink";
+import { type LinkChange, withNetworkNamespace } from "@bulrush/netlink/testing";
 import { type NftConnection, openNftConnection, Transaction } from "@bulrush/nftables";
 import type { Choices } from "@bulrush/testkit";
 import type { LabSession } from "../../harness/lab/session.ts";
@@ -22,8 +23,8 @@ export interface HostHands {
 
 export function openHands(session: LabSession, name: string): HostHands {
   const namespace = must(session.cluster.network.host(name), name).namespace.path;
-  const nft = openNftConnection({ namespace });
-  const routes = openRouteConnection({ namespace });
+  const nft = withNetworkNamespace(namespace, openNftConnection);
+  const routes = withNetworkNamespace(namespace, openRouteConnection);
   return {
     name,
     nft,

@@ -6,12 +6,13 @@ import { after, before, test } from "node:test";
 import { must } from "@bulrush/base";
 import { parseAddress } from "@bulrush/ip";
 import type { Resource } from "@bulrush/model";
+import { withNetworkNamespace } from "@bulrush/netlink/testing";
 import { openNftConnection, Transaction } from "@bulrush/nftables";
 import { waitFor } from "@bulrush/testkit";
+import { guardedWorld, WORK_DIR } from "../../harness/lab/guarded-fixture.ts";
 import { labTests } from "../../harness/lab/lab-test.ts";
 import { LabSession } from "../../harness/lab/session.ts";
 import { writeManifest } from "../../harness/lab/write-manifest.ts";
-import { guardedWorld, WORK_DIR } from "../../harness/lab/guarded-fixture.ts";
 import { CTL } from "../../harness/paths.ts";
 
 const SOCKET = join(WORK_DIR, "state-host-a", "agent.sock");
@@ -189,7 +190,10 @@ labTests(import.meta.filename, () => {
     const ofTheTable = ({ repairs }: Report): Report["repairs"][number] | undefined =>
       repairs.find(({ items }) => items.some(({ name }) => name === "ip calico"));
     await firstMatch(report, isSettled);
-    const nft = openNftConnection({ namespace: must(session.cluster.network.host("host-a"), "host-a").namespace.path });
+    const nft = withNetworkNamespace(
+      must(session.cluster.network.host("host-a"), "host-a").namespace.path,
+      openNftConnection,
+    );
     nft.run(new Transaction().deleteTable({ family: "ip", name: "calico" }));
     nft.close();
     const found = await firstMatch(report, (seen) => isSettled(seen) && ofTheTable(seen) !== undefined);

@@ -1,5 +1,5 @@
-import { createDataplane } from "@bulrush/dataplane";
-import { FakeNft } from "@bulrush/nftables";
+import { createDataplane } from "@bulrush/dataplane/testing";
+import { FakeNft } from "@bulrush/nftables/testing";
 import type { StartDataplane } from "./agent-rig.ts";
 
 /** A kernel without interfaces, whose nf_tables outlive the dataplanes on it. */

@@ -5,9 +5,10 @@ import { inspect } from "node:util";
 import { seededRandom } from "@bulrush/base";
 import type { CalcMessage } from "@bulrush/calc";
 import { loadFelixConfig } from "@bulrush/config";
-import { Explainer, type FlowEnd } from "@bulrush/explain";
-import { dataplaneConfig, type JudgedPacket, PacketJudge, renderRuleset } from "@bulrush/dataplane";
 import { convertResources } from "@bulrush/convert";
+import { dataplaneConfig, renderRuleset } from "@bulrush/dataplane";
+import { type FirstPacket, PacketEvaluator } from "@bulrush/dataplane/testing";
+import { Explainer, type FlowEnd } from "@bulrush/explain";
 import { PROTOCOL_NUMBERS } from "@bulrush/model";
 import { graphInSync } from "../input/graph.ts";
 import { ADDRESSES, type End, type Guard, guardedHost, GUARDS } from "../testing/guarded-host.ts";
@@ -28,7 +29,7 @@ const OF_HOST: ReadonlySet<End> = new Set(["host", "x/a", "x/b"]);
 
 interface World {
   readonly explainer: Explainer;
-  readonly judge: PacketJudge;
+  readonly judge: PacketEvaluator;
   /** Of pods, by `namespace/name`. */
   readonly interfaces: ReadonlyMap<string, string>;
 }
@@ -53,7 +54,7 @@ function worldOf(random: () => number, guard: Guard): World {
     dataplaneConfig(loadFelixConfig({ layers: [{ name: "test", values: SETTINGS }] }).values),
   ).find(({ family }) => family === "ip");
   assert.ok(table !== undefined);
-  return { explainer, judge: new PacketJudge(table), interfaces };
+  return { explainer, judge: new PacketEvaluator(table), interfaces };
 }
 
 interface TriedFlow {
@@ -72,7 +73,7 @@ function endOf(end: End): FlowEnd {
 /** What the chains make of the first packet, in the order in which the kernel asks them. */
 function ruled({ judge, interfaces }: World, { from, to, protocol, port, sourcePort }: TriedFlow): string {
   const interfaceOf = (end: End): string => (end === "host" ? "" : (interfaces.get(end) ?? "eth0"));
-  const packet: JudgedPacket = {
+  const packet: FirstPacket = {
     family: 4,
     inInterface: interfaceOf(from),
     outInterface: interfaceOf(to),
@@ -83,12 +84,12 @@ function ruled({ judge, interfaces }: World, { from, to, protocol, port, sourceP
     destinationPort: port,
     status: 0,
   };
-  if (from === "host") return judge.judge(packet, [["raw-OUTPUT"], ["filter-OUTPUT"], ["mangle-POSTROUTING"]]);
+  if (from === "host") return judge.evaluate(packet, [["raw-OUTPUT"], ["filter-OUTPUT"], ["mangle-POSTROUTING"]]);
   const comes = { ...packet, outInterface: "" };
   // In raw a workload's packet is asked for its route alone, of which nothing is known here.
   const raw = OF_HOST.has(from) ? [] : ([["raw-PREROUTING", comes]] as const);
   const rest = to === "host" ? ([["filter-INPUT"]] as const) : ([["filter-FORWARD"], ["mangle-POSTROUTING"]] as const);
-  return judge.judge(packet, [...raw, ["mangle-PREROUTING", comes], ...rest]);
+  return judge.evaluate(packet, [...raw, ["mangle-PREROUTING", comes], ...rest]);
 }
 
 for (const guard of GUARDS)

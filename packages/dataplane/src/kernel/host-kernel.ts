@@ -42,7 +42,7 @@ export function openHostKernel(): Kernel {
       virtualDevices: virtualDevices(process.env[SYS_DIRECTORY] || undefined),
       files: hostFiles(),
       wireguard: { open: () => openWireguard(), newKey: newWireguardKey },
-      openAnnouncementWatch: (device) => openAnnouncementWatch(device),
+      openAnnouncementWatch,
       openNeighbourResponder,
       openMonitor: (callbacks) => openRouteMonitor({ groups: ["links", "addresses", "routes"], ...callbacks }),
       openNftWatch,

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { beforeEach, describe, it } from "node:test";
-import { NFT_ERROR_CODES, NftError, type NftFailure, type Transaction } from "@bulrush/nftables";
+import { NFT_ERROR_CODES, NftError, type Transaction } from "@bulrush/nftables";
+import type { NftFailure } from "@bulrush/nftables/testing";
 import { FakeHost } from "../testing/fake-host.ts";
 import { WORLD } from "../testing/small-world.ts";
 

@@ -1,11 +1,5 @@
-import {
-  FakeNft,
-  type FakeNftOptions,
-  planTable,
-  type TableFamily,
-  type TableReadback,
-  Transaction,
-} from "@bulrush/nftables";
+import { planTable, type TableFamily, type TableReadback, Transaction } from "@bulrush/nftables";
+import { FakeNft, type FakeNftOptions } from "@bulrush/nftables/testing";
 import { FakeWireguard } from "@bulrush/netlink/testing";
 import type { ToDataplane } from "@bulrush/proto";
 import { ManualClock } from "@bulrush/testkit";

@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from "node:util";
 import {
   type Filter,
   type InterfaceAddress,
@@ -5,18 +6,16 @@ import {
   type Neighbour,
   NetlinkError,
   type OperationFailure,
-  type PlainLink,
   type Qdisc,
   type Route,
   type RouteEvent,
   type RouteMonitor,
   type RouteMonitorOptions,
   type RouteOperation,
-  type RouteScope,
   type RoutingRule,
-  type VxlanInfo,
   type VxlanLink,
 } from "@bulrush/netlink";
+import type { PlainLink, RouteScope, VxlanInfo } from "@bulrush/netlink/testing";
 import type { RouteAccess } from "../kernel/kernel.ts";
 import { FakeQueues } from "./fake-queues.ts";
 
@@ -70,12 +69,13 @@ export class FakeRoutes implements RouteAccess {
     return this.links().find((link) => link.name === name);
   }
 
-  routes(filter: { readonly family?: 4 | 6; readonly table?: number | "all"; readonly device?: number } = {}): Route[] {
+  routes(filter: Parameters<RouteAccess["routes"]>[0] = {}): Route[] {
     this.routeListings++;
     if (this.failListings === true || (this.failListings !== false && this.failListings === filter.family))
       throw failure("Dump routes", "EINTR");
     return [...this.#routes.values()].filter(
-      ({ destination, device, table = MAIN_TABLE }) =>
+      ({ destination, device, protocol, table = MAIN_TABLE }) =>
+        (filter.protocol === undefined || protocol === filter.protocol) &&
         (filter.table === "all" || (filter.table ?? MAIN_TABLE) === table) &&
         (filter.family === undefined || destination.includes(":") === (filter.family === 6)) &&
         (filter.device === undefined || device === filter.device),
@@ -301,6 +301,7 @@ export class FakeRoutes implements RouteAccess {
       case "add-redirect":
         return this.queues.write(operation);
       case "add-rule":
+        if (this.#rules.some((rule) => isDeepStrictEqual(rule, operation.rule))) return "EEXIST";
         this.#rules.push(operation.rule);
         return undefined;
       case "delete-rule": {
@@ -318,6 +319,7 @@ export class FakeRoutes implements RouteAccess {
         if (link === undefined) return "ENODEV";
         const { mtu = link.mtu, up = link.up } = operation.change;
         this.#links.set(link.index, { ...link, mtu, up, running: up });
+        if (!up) this.#dropRoutesOf(link.index);
         return undefined;
       }
       case "delete-link": {

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { mkdirSync, writeSync } from "node:fs";
 import { Socket } from "node:net";
 import type { Readable } from "node:stream";
-import { bindFd, closeFd, openSocketFd, SOCKET } from "@bulrush/netlink";
+import { bindFd, closeFd, openSocketFd, SOCKET, withNetworkNamespace } from "@bulrush/netlink/testing";
 
 /** How a connection attempt ended: made, refused by an answer, or no answer. */
 export type Outcome = "connected" | "refused" | "silence";
@@ -169,7 +169,9 @@ export class KernelLab {
   /** Sends a frame, as hexadecimal text, out of a pod's eth0. */
   sendFrame(name: string, hex: string): void {
     const [link] = JSON.parse(this.run(`ip -j -n ${name} link show eth0`)) as [{ ifindex: number }];
-    const fd = openSocketFd({ domain: AF_PACKET, type: SOCKET.SOCK_RAW, protocol: 0, namespace: `/run/netns/${name}` });
+    const fd = withNetworkNamespace(`/run/netns/${name}`, () =>
+      openSocketFd({ domain: AF_PACKET, type: SOCKET.SOCK_RAW, protocol: 0 }),
+    );
     const address = new Uint8Array(SOCKADDR_LL_BYTES);
     new DataView(address.buffer).setUint16(0, AF_PACKET, true);
     new DataView(address.buffer).setInt32(4, link.ifindex, true);
@@ -220,12 +222,13 @@ export class KernelLab {
   /** Tries a TCP connection from a pod, from "ext", or (undefined) from the host. */
   async connect(name: string | undefined, address: string, port: number): Promise<Outcome> {
     // The kernel completes the handshake by itself, so the outcome does not depend on when a process is scheduled.
-    const fd = openSocketFd({
-      domain: address.includes(":") ? AF_INET6 : AF_INET,
-      type: SOCK_STREAM,
-      protocol: 0,
-      ...(name !== undefined && { namespace: `/run/netns/${name}` }),
-    });
+    const open = (): number =>
+      openSocketFd({
+        domain: address.includes(":") ? AF_INET6 : AF_INET,
+        type: SOCK_STREAM,
+        protocol: 0,
+      });
+    const fd = name === undefined ? open() : withNetworkNamespace(`/run/netns/${name}`, open);
     const socket = new Socket({ fd, readable: false }).connect(port, address);
     try {
       return (await eventWithin(socket, "connect", PATIENCE_MS)) === undefined ? "silence" : "connected";

@@ -1,5 +1,6 @@
 import { assert } from "@bulrush/base";
-import { formatRule, formatRuleset, type TableState } from "@bulrush/nftables";
+import { formatRuleset, type TableState } from "@bulrush/nftables";
+import { formatRule } from "@bulrush/nftables/testing";
 import type { ToDataplane } from "@bulrush/proto";
 import { renderRuleset } from "../features/policy/render-ruleset.ts";
 import { testConfig } from "./config.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { openNftConnection } from "@bulrush/nftables";
-import { kernelTests } from "@bulrush/testkit";
+import { kernelTests, waitFor } from "@bulrush/testkit";
 import type { DataplaneHandle, DataplaneWorkerOptions } from "../api/handle.ts";
 import type { DataplaneStatus, FromDataplane } from "../api/status.ts";
 import { testConfig } from "../testing/config.ts";
@@ -47,18 +47,10 @@ kernelTests(import.meta.filename, () => {
 
   it("startDataplaneWorker() ends as fatal when the loop does, and send() does not hang then", async () => {
     const dataplane = await start();
-    const died = new Promise<void>((resolve) => {
-      const timer = setInterval(() => {
-        if (fatal.length > 0) {
-          clearInterval(timer);
-          resolve();
-        }
-      }, 5);
-    });
-    // A rule that looks up a set that was never sent: the sender's bug.
-    await dataplane.send([policy(P, [rule("allow", { src_ip_set_ids: ["s:never"] })]), ...WORLD.slice(1)]);
-    await died;
-    assert.match(fatal[0]?.message ?? "", /IP set s:never/);
+    // An endpoint that refers to a policy that was never sent violates the sender's ordering contract.
+    await dataplane.send(WORLD.slice(1));
+    await waitFor("the worker reports a fatal error", () => fatal.length > 0);
+    assert.match(fatal[0]?.message ?? "", /cali-pi-/);
     await dataplane.send(WORLD);
     await dataplane.stop();
   });

@@ -1,13 +1,13 @@
 import { formatAddress } from "@bulrush/ip";
 import { hasErrno } from "../errors.ts";
 import { NETLINK_NETFILTER, NLA_F_NESTED } from "../message/header.ts";
-import { NFGEN_BYTES, writeNfgen } from "../message/nfgen.ts";
 import type { MessageReader } from "../message/message-reader.ts";
+import { NFGEN_BYTES, writeNfgen } from "../message/nfgen.ts";
 import { AF_UNSPEC } from "../route/constants.ts";
 import { kernelFamily, mustAddress } from "../route/text-codec.ts";
-import { NetlinkSocket, type NetlinkSocketOptions } from "../socket/netlink-socket.ts";
-import type { ConntrackConnection, Flow, FlowFilter } from "./flow.ts";
+import { NetlinkSocket } from "../socket/netlink-socket.ts";
 import { CTA, decodeFlow, flowMatches, type ParsedFilter, parseFilter, writeFilter } from "./flow-codec.ts";
+import type { ConntrackConnection, Flow, FlowFilter } from "./flow.ts";
 
 /** Subsystem 1 of nfnetlink in the high byte, the message in the low one. */
 const CT_GET = (1 << 8) | 1;
@@ -16,15 +16,14 @@ const CT_DELETE = (1 << 8) | 2;
 /** Up to this many addresses the kernel's filtered delete, a walk of its table each, is cheaper than one listing. */
 const FEW_ADDRESSES = 4;
 
-/** Both have defaults that fit a host. */
-export interface ConntrackOptions extends Pick<NetlinkSocketOptions, "namespace"> {
+interface ConntrackOptions {
   /** `listed`: never use the kernel's filtered delete (kernels before 6.9 have none). Default: try it first. */
   readonly deletion?: "auto" | "listed";
 }
 
 /** Opens the connection tracking of a network namespace. The caller closes it. Throws NETLINK_SYSCALL. */
 export function openConntrack(options: ConntrackOptions = {}): ConntrackConnection {
-  return conntrackOn(NetlinkSocket.open(NETLINK_NETFILTER, options), options.deletion);
+  return conntrackOn(NetlinkSocket.open(NETLINK_NETFILTER), options.deletion);
 }
 
 /** The connection tracking that answers on a socket, which `close` closes. */

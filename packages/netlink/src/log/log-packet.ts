@@ -28,8 +28,6 @@ export interface LogMonitorOptions {
   readonly snapBytes?: number;
   /** Bytes that wait in the kernel at most. Default 1 MiB; what does not fit is lost and told. */
   readonly receiveBufferBytes?: number;
-  /** Path or open file descriptor of the namespace. Default: the calling thread's. */
-  readonly namespace?: string | number;
   /** Those of one burst, in the kernel's order. Never from inside `open` or `close`. */
   readonly onPackets: (packets: readonly LogPacket[]) => void;
   /** Some did not fit, or could not be read. */

@@ -22,7 +22,6 @@ export function openLogMonitor(options: LogMonitorOptions): LogMonitor {
     protocol: NETLINK_NETFILTER,
     groups: 0,
     receiveBufferBytes: options.receiveBufferBytes ?? RECEIVE_BUFFER_BYTES,
-    ...(options.namespace === undefined ? {} : { namespace: options.namespace }),
     subscribe: (fd) => {
       for (const group of options.groups) bindGroup(fd, group, options.snapBytes ?? SNAP_BYTES);
     },

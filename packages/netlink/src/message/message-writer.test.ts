@@ -12,7 +12,7 @@ function writeAll(writer: MessageWriter): void {
   writer.u32(6);
   writer.u32be(7);
   writer.raw(Uint8Array.of(8, 9, 10, 11));
-  writer.attrFlag(1);
+  writer.attrBytes(1, new Uint8Array());
   writer.attrU8(2, 12);
   writer.attrU16(3, 13);
   writer.attrU16be(4, 14);

@@ -111,10 +111,6 @@ export class MessageWriter {
     this.#bytes.set(bytes, at);
   }
 
-  attrFlag(type: number): void {
-    this.#attribute(type, 0);
-  }
-
   attrU8(type: number, value: number): void {
     const at = this.#attribute(type, 1);
     this.#view.setUint8(at, value);

@@ -74,7 +74,11 @@ const WRITER_CASES: readonly WriterCase[] = [
     write: (w) => w.attrBytes(6, Uint8Array.of(1, 2, 3, 4, 5)),
     bytes: "1c000000 34120500 07000000 00000000 09000600 01020304 05000000",
   },
-  { name: "no payload", write: (w) => w.attrFlag(7), bytes: "14000000 34120500 07000000 00000000 04000700" },
+  {
+    name: "no payload",
+    write: (w) => w.attrBytes(7, new Uint8Array()),
+    bytes: "14000000 34120500 07000000 00000000 04000700",
+  },
   {
     name: "nested, length calculated, flag set",
     write: (w) => {

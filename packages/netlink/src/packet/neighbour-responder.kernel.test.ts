@@ -4,10 +4,10 @@ import { after, before, describe, test } from "node:test";
 import { setTimeout as wait } from "node:timers/promises";
 import { hasCode, must } from "@bulrush/base";
 import { kernelTests, otherNamespace } from "@bulrush/testkit";
-import { openNamespace } from "../namespace.ts";
 import { openRouteConnection } from "../route/open-route-connection.ts";
 import type { RouteConnection } from "../route/route-connection.ts";
 import { closeFd } from "../system/socket-fd.ts";
+import { openNamespace, withNetworkNamespace } from "../testing/namespace.ts";
 import { type NeighbourResponder, openNeighbourResponder } from "./open-neighbour-responder.ts";
 
 const HOST_MAC = "66:00:00:00:00:01";
@@ -35,7 +35,7 @@ kernelTests(import.meta.filename, () => {
     const peer = { name: "m0", mac: "66:00:00:00:00:09", namespaceFd };
     host.write({ kind: "add-veth", veth: { name: "h0", mac: HOST_MAC, up: true, peer } });
     closeFd(namespaceFd);
-    neighbour = openRouteConnection({ namespace: path });
+    neighbour = withNetworkNamespace(path, openRouteConnection);
     neighbour.write({ kind: "change-link", link: "m0", change: { up: true } });
     device = must(host.link("h0"), "h0").index;
     far = must(neighbour.link("m0"), "m0").index;

@@ -1,4 +1,3 @@
-import type { NamespaceRef } from "../namespace.ts";
 import { closeFd, receiveNow } from "../system/socket-fd.ts";
 import { isAnnouncement } from "./announcement.ts";
 import { ETHERTYPE } from "./ethernet.ts";
@@ -17,17 +16,13 @@ export interface AnnouncementWatch {
 }
 
 /** `device`: index of the interface that frames come in by; those that go out do not count. Throws NETLINK_SYSCALL. */
-export function openAnnouncementWatch(
-  device: number,
-  options: { readonly namespace?: NamespaceRef } = {},
-): AnnouncementWatch {
+export function openAnnouncementWatch(device: number): AnnouncementWatch {
   const fds: number[] = [];
   const close = (): void => {
     for (const fd of fds.splice(0)) closeFd(fd);
   };
   try {
-    for (const type of [ETHERTYPE.arp, ETHERTYPE.rarp])
-      fds.push(openPacketSocket({ device, ethertype: type, ...options }));
+    for (const type of [ETHERTYPE.arp, ETHERTYPE.rarp]) fds.push(openPacketSocket({ device, ethertype: type }));
   } catch (error) {
     close();
     throw error;

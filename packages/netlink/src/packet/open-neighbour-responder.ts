@@ -1,5 +1,4 @@
 import { writeSync } from "node:fs";
-import type { NamespaceRef } from "../namespace.ts";
 import { addressBytesOf, addressText, badArgument, macBytes } from "../route/text-codec.ts";
 import { errnoName, errnoOf, systemError } from "../system/errno.ts";
 import { closeFd, type FilterInstruction, receiveNow } from "../system/socket-fd.ts";
@@ -43,8 +42,6 @@ export interface NeighbourResponderOptions {
   readonly mac: string;
   /** IPv6 only: an address of the interface, which answers come from. */
   readonly from?: string;
-  /** Default: the calling thread's namespace. */
-  readonly namespace?: NamespaceRef;
 }
 
 /**
@@ -64,16 +61,14 @@ export interface NeighbourResponder {
 /** Throws NETLINK_SYSCALL (EPERM without NET_RAW) and NETLINK_ARGUMENT. */
 export function openNeighbourResponder(options: NeighbourResponderOptions): NeighbourResponder {
   const { device, family } = options;
-  const namespace = options.namespace === undefined ? {} : { namespace: options.namespace };
   const mac = macBytes(options.mac);
   const from = family === 6 ? bytesOf(options.from ?? "", 6) : new Uint8Array(0);
   const fd = openPacketSocket({
     device,
     ethertype: family === 4 ? ETHERTYPE.arp : ETHERTYPE.ipv6,
     filter: family === 4 ? ARP_REQUESTS : NDP_SOLICITATIONS,
-    ...namespace,
   });
-  const groups = family === 6 ? new SolicitedGroups(device, namespace) : undefined;
+  const groups = family === 6 ? new SolicitedGroups(device) : undefined;
   const addresses = new Map<string, Uint8Array>();
   const frame = new Uint8Array(FRAME_BYTES);
   let isClosed = false;

@@ -1,4 +1,3 @@
-import type { NamespaceRef } from "../namespace.ts";
 import { attachFilter, bindFd, closeFd, type FilterInstruction, openSocketFd, SOCKET } from "../system/socket-fd.ts";
 
 /** linux/socket.h, linux/if_packet.h: `struct sockaddr_ll` has 20 bytes. */
@@ -11,7 +10,6 @@ export interface PacketSocketOptions {
   /** Frames of this type come in; what is written goes out whatever its type. */
   readonly ethertype: number;
   readonly filter?: readonly FilterInstruction[];
-  readonly namespace?: NamespaceRef;
 }
 
 /**

@@ -1,4 +1,3 @@
-import type { NamespaceRef } from "../namespace.ts";
 import { closeFd, openSocketFd, setOptionBytes, SOCKET } from "../system/socket-fd.ts";
 import { solicitedNodeGroup } from "./ndp-frames.ts";
 
@@ -24,13 +23,11 @@ interface Member {
  */
 export class SolicitedGroups {
   readonly #device: number;
-  readonly #namespace: { readonly namespace?: NamespaceRef };
   readonly #members = new Map<string, Member>();
   readonly #sockets = new Map<number, number>();
 
-  constructor(device: number, namespace: { readonly namespace?: NamespaceRef }) {
+  constructor(device: number) {
     this.#device = device;
-    this.#namespace = namespace;
   }
 
   /** Throws NETLINK_SYSCALL. */
@@ -71,7 +68,7 @@ export class SolicitedGroups {
 
   #socket(): number {
     for (const [fd, groups] of this.#sockets) if (groups < GROUPS_A_SOCKET) return fd;
-    const fd = openSocketFd({ domain: AF_INET6, type: SOCKET.SOCK_DGRAM, protocol: 0, ...this.#namespace });
+    const fd = openSocketFd({ domain: AF_INET6, type: SOCKET.SOCK_DGRAM, protocol: 0 });
     this.#sockets.set(fd, 0);
     return fd;
   }

@@ -3,24 +3,24 @@ import { hasErrno, NETLINK_ERROR_CODES, NetlinkError } from "../errors.ts";
 import { NETLINK_ROUTE, NLM_F } from "../message/header.ts";
 import { refusal } from "../message/kernel-answer.ts";
 import { MessageWriter } from "../message/message-writer.ts";
-import { NetlinkSocket, type NetlinkSocketOptions } from "../socket/netlink-socket.ts";
-import type { InterfaceAddress } from "./address.ts";
+import { NetlinkSocket } from "../socket/netlink-socket.ts";
+import { decodeFilter } from "../tc/filter-codec.ts";
+import { decodeQdisc, writeTcBody } from "../tc/qdisc-codec.ts";
+import { type Filter, INGRESS_HANDLE, type Qdisc } from "../tc/qdisc.ts";
 import { decodeAddress, writeAddressFilter } from "./address-codec.ts";
+import type { InterfaceAddress } from "./address.ts";
 import { AF_BRIDGE, AF_UNSPEC, RTM } from "./constants.ts";
-import type { Link, VethPeer } from "./link.ts";
 import { decodeLink, writeLinkBody, writeLinkSelector } from "./link-codec.ts";
-import type { Neighbour } from "./neighbour.ts";
+import type { Link, VethPeer } from "./link.ts";
 import { decodeNeighbour, writeNeighbourFilter } from "./neighbour-codec.ts";
-import type { RouteOperation } from "./operation.ts";
+import type { Neighbour } from "./neighbour.ts";
 import { describeRouteOperation, writeOperation } from "./operation-codec.ts";
-import type { Route } from "./route.ts";
+import type { RouteOperation } from "./operation.ts";
 import { decodeRoute, writeRouteFilter } from "./route-codec.ts";
 import type { OperationFailure, RouteConnection } from "./route-connection.ts";
-import type { RoutingRule } from "./rule.ts";
+import type { Route } from "./route.ts";
 import { decodeRule, writeRuleFilter } from "./rule-codec.ts";
-import { decodeFilter } from "../tc/filter-codec.ts";
-import { type Filter, INGRESS_HANDLE, type Qdisc } from "../tc/qdisc.ts";
-import { decodeQdisc, writeTcBody } from "../tc/qdisc-codec.ts";
+import type { RoutingRule } from "./rule.ts";
 import { kernelFamily } from "./text-codec.ts";
 
 /**
@@ -31,8 +31,8 @@ const OPERATIONS_PER_WRITE = 200;
 const RT_TABLE_MAIN = 254;
 
 /** Opens the routing side of a network namespace. The caller closes it. Throws NETLINK_SYSCALL. */
-export function openRouteConnection(options: Pick<NetlinkSocketOptions, "namespace"> = {}): RouteConnection {
-  const socket = NetlinkSocket.open(NETLINK_ROUTE, options);
+export function openRouteConnection(): RouteConnection {
+  const socket = NetlinkSocket.open(NETLINK_ROUTE);
   const batch = new MessageWriter(16 * 1024);
 
   function links(): Link[] {

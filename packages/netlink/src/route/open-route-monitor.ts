@@ -17,7 +17,6 @@ export function openRouteMonitor(options: RouteMonitorOptions): RouteMonitor {
   const monitor = openMonitor({
     protocol: NETLINK_ROUTE,
     groups: options.groups.reduce((bits, group) => bits | GROUPS[group], 0),
-    ...(options.namespace === undefined ? {} : { namespace: options.namespace }),
     onDatagram(reader) {
       while (reader.next()) {
         const event = decodeRouteEvent(reader);

@@ -4,13 +4,13 @@ import { closeSync } from "node:fs";
 import { test } from "node:test";
 import { must } from "@bulrush/base";
 import { kernelTests, otherNamespace } from "@bulrush/testkit";
-import { isAlreadyExists, isNotFound, NetlinkError } from "../errors.ts";
-import { openNamespace, openOwnNamespace, withNetworkNamespace } from "../namespace.ts";
+import { isNotFound, NetlinkError } from "../errors.ts";
+import { openNamespace, openOwnNamespace, withNetworkNamespace } from "../testing/namespace.ts";
 import type { Link } from "./link.ts";
 import { openRouteConnection } from "./open-route-connection.ts";
 import type { RouteOperation } from "./operation.ts";
-import type { Route } from "./route.ts";
 import type { RouteConnection } from "./route-connection.ts";
+import type { Route } from "./route.ts";
 import type { VxlanInfo } from "./vxlan.ts";
 
 function makeVeth(connection: RouteConnection, name: string): Link {
@@ -137,7 +137,7 @@ kernelTests(import.meta.filename, () => {
       assert.deepEqual(own, [{ device: veth.index, address: "192.0.2.1/24", scope: "universe", flags: 0x80 }]);
       const address = { device: veth.index, address: "10.0.0.1/32", scope: "link" } as const;
       connection.write({ kind: "add-address", address });
-      assert.throws(() => connection.write({ kind: "add-address", address }), isAlreadyExists);
+      assert.throws(() => connection.write({ kind: "add-address", address }), { errnoName: "EEXIST" });
       connection.write({ kind: "replace-address", address });
       const texts = connection.addresses({ device: veth.index }).map((one) => one.address);
       // The link-local address is the kernel's own.
@@ -297,7 +297,7 @@ kernelTests(import.meta.filename, () => {
       connection.write({ kind: "replace-neighbour", neighbour });
       connection.write({ kind: "replace-neighbour", neighbour: { ...neighbour, mac: "66:00:00:00:00:08" } });
       connection.write({ kind: "add-neighbour", neighbour: { ...neighbour, address: "fd00:1::7" } });
-      assert.throws(() => connection.write({ kind: "add-neighbour", neighbour }), isAlreadyExists);
+      assert.throws(() => connection.write({ kind: "add-neighbour", neighbour }), { errnoName: "EEXIST" });
       const permanent = connection.neighbours({ device: veth.index }).filter(({ state }) => state === 0x80);
       assert.deepEqual(permanent, [
         { device: veth.index, state: 0x80, address: "192.0.2.7", mac: "66:00:00:00:00:08" },
@@ -315,8 +315,8 @@ kernelTests(import.meta.filename, () => {
     const other = await otherNamespace();
     const namespaceFd = openNamespace(other.path);
     const here = openRouteConnection();
-    const there = openRouteConnection({ namespace: other.path });
-    const thereToo = openRouteConnection({ namespace: namespaceFd });
+    const there = withNetworkNamespace(other.path, openRouteConnection);
+    const thereToo = withNetworkNamespace(namespaceFd, openRouteConnection);
     here.write({ kind: "add-veth", veth: { name: "out", peer: { name: "in", namespaceFd } } });
     assert.equal(there.link("in")?.kind, "veth");
     assert.equal(here.link("in"), undefined);

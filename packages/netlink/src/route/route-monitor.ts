@@ -18,8 +18,6 @@ export type MonitorGroup = "links" | "addresses" | "routes" | "neighbours";
  */
 export interface RouteMonitorOptions {
   readonly groups: readonly MonitorGroup[];
-  /** Path or open file descriptor of the namespace to watch. Default: the calling thread's. */
-  readonly namespace?: string | number;
   /** All events of one datagram burst together. */
   readonly onEvents: (events: readonly RouteEvent[]) => void;
   /** Events were lost (the buffer ran over): list everything again, now. What changes from here on is told again. */

@@ -1,19 +1,16 @@
-import { hasCode } from "@bulrush/base";
 import { readSync, writeSync } from "node:fs";
+import { hasCode } from "@bulrush/base";
 import { NETLINK_ERROR_CODES, NetlinkError } from "../errors.ts";
 import { NLM_F, NLMSG } from "../message/header.ts";
 import { decodeKernelAnswer, type KernelAnswer, refusal } from "../message/kernel-answer.ts";
 import { malformed } from "../message/malformed.ts";
 import { MessageReader } from "../message/message-reader.ts";
 import { MessageWriter } from "../message/message-writer.ts";
-import type { NamespaceRef } from "../namespace.ts";
 import { errnoName, errnoOf, systemError } from "../system/errno.ts";
 import { bindFd, closeFd, growBuffer, openSocketFd, SOCKET, trySetOption } from "../system/socket-fd.ts";
 
 /** All have defaults. */
 export interface NetlinkSocketOptions {
-  /** Where to open it. Default: the calling thread's namespace. */
-  readonly namespace?: NamespaceRef;
   /** Have the kernel filter dumps by the request's fixed part and attributes (NETLINK_GET_STRICT_CHK). Default true. */
   readonly strictDumps?: boolean;
   /** Wanted buffer sizes in bytes; what is granted may be less. Defaults: 1 MiB and 4 MiB. */
@@ -75,7 +72,6 @@ export class NetlinkSocket {
       domain: AF_NETLINK,
       type: SOCKET.SOCK_RAW | SOCKET.SOCK_NONBLOCK,
       protocol,
-      ...(options.namespace === undefined ? {} : { namespace: options.namespace }),
     });
     try {
       // All three only improve answers; a kernel without them still works.

@@ -4,7 +4,6 @@ import { NETLINK_ERROR_CODES, type NetlinkError } from "../errors.ts";
 import { NLM_F, NLMSG } from "../message/header.ts";
 import { MessageReader } from "../message/message-reader.ts";
 import { MessageWriter } from "../message/message-writer.ts";
-import type { NamespaceRef } from "../namespace.ts";
 import { errnoName, errnoOf, systemError } from "../system/errno.ts";
 import {
   bindFd,
@@ -12,8 +11,8 @@ import {
   growBuffer,
   openSocketFd,
   receiveNow,
-  SOCKET,
   setReceiveTimeout,
+  SOCKET,
   trySetOption,
 } from "../system/socket-fd.ts";
 import { sockaddrNetlink } from "./netlink-socket.ts";
@@ -38,8 +37,6 @@ export interface MonitorOptions {
   readonly protocol: number;
   /** Multicast groups from the start, a bit each (the first 32); 0 for none. */
   readonly groups: number;
-  /** Path or open file descriptor of the namespace to watch. Default: the calling thread's. */
-  readonly namespace?: NamespaceRef;
   /** Wanted receive buffer in bytes; what is granted may be less. Default 8 MiB. */
   readonly receiveBufferBytes?: number;
   /** Requests on the same socket before anything is read, each answered: subscriptions that are no multicast groups. */
@@ -146,7 +143,6 @@ function openMonitorFd(options: MonitorOptions): number {
     domain: 16, // AF_NETLINK
     type: SOCKET.SOCK_RAW,
     protocol: options.protocol,
-    ...(options.namespace === undefined ? {} : { namespace: options.namespace }),
   });
   try {
     growBuffer(fd, "receive", options.receiveBufferBytes ?? RECEIVE_BUFFER_BYTES);

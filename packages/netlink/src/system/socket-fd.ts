@@ -1,5 +1,4 @@
 import { closeSync } from "node:fs";
-import { type NamespaceRef, withNetworkNamespace } from "../namespace.ts";
 import { systemError } from "./errno.ts";
 import { native } from "./native.ts";
 
@@ -27,8 +26,6 @@ export interface SocketFdOptions {
   /** SOCK_CLOEXEC is added. */
   readonly type: number;
   readonly protocol: number;
-  /** Default: the calling thread's namespace. */
-  readonly namespace?: NamespaceRef;
 }
 
 /**
@@ -36,12 +33,9 @@ export interface SocketFdOptions {
  * in the namespace that it was made in, whatever the thread does afterwards.
  */
 export function openSocketFd(options: SocketFdOptions): number {
-  const open = (): number => {
-    const fd = native().socket(options.domain, options.type | SOCKET.SOCK_CLOEXEC, options.protocol);
-    if (fd < 0) throw systemError("Open socket", native().errno());
-    return fd;
-  };
-  return options.namespace === undefined ? open() : withNetworkNamespace(options.namespace, open);
+  const fd = native().socket(options.domain, options.type | SOCKET.SOCK_CLOEXEC, options.protocol);
+  if (fd < 0) throw systemError("Open socket", native().errno());
+  return fd;
 }
 
 /** Binds a socket to an encoded `struct sockaddr`. */

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { must } from "@bulrush/base";
 import { kernelTests } from "@bulrush/testkit";
-import { isAlreadyExists, isNotFound } from "../errors.ts";
+import { isNotFound } from "../errors.ts";
 import { openRouteConnection } from "../route/open-route-connection.ts";
 import type { RouteConnection } from "../route/route-connection.ts";
 import type { RoutingRule } from "../route/rule.ts";
@@ -87,7 +87,9 @@ kernelTests(import.meta.filename, () => {
         rules.map(({ protocol: _protocol, ...rule }) => rule),
       );
       assert.equal(listed()[1]?.protocol, 80);
-      assert.throws(() => connection.write({ kind: "add-rule", rule: must(rules[0], "a rule") }), isAlreadyExists);
+      assert.throws(() => connection.write({ kind: "add-rule", rule: must(rules[0], "a rule") }), {
+        errnoName: "EEXIST",
+      });
       for (const rule of rules) connection.write({ kind: "delete-rule", rule });
       assert.deepEqual(listed(), []);
       assert.throws(() => connection.write({ kind: "delete-rule", rule: must(rules[0], "a rule") }), isNotFound);

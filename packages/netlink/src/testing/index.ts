@@ -1,3 +1,8 @@
 /** What tests of this and other packages share: `@bulrush/netlink/testing`. Not for programs. */
 export { FakeWireguard, wireguardPublicKey } from "./fake-wireguard.ts";
 export { fuzzReader } from "./fuzz.ts";
+export { withNetworkNamespace } from "./namespace.ts";
+export type { RouteScope } from "../route/address.ts";
+export type { LinkChange, PlainLink } from "../route/link.ts";
+export type { VxlanInfo } from "../route/vxlan.ts";
+export { bindFd, closeFd, openSocketFd, SOCKET } from "../system/socket-fd.ts";

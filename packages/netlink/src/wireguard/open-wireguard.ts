@@ -1,9 +1,9 @@
 import { hasErrno } from "../errors.ts";
 import { decodeFamilyId, GENL_ID_CTRL, writeFamilyRequest } from "../generic/generic-codec.ts";
 import { NETLINK_GENERIC } from "../message/header.ts";
-import { NetlinkSocket, type NetlinkSocketOptions } from "../socket/netlink-socket.ts";
-import type { WireguardChange, WireguardConnection, WireguardDevice, WireguardPeerChange } from "./wireguard.ts";
+import { NetlinkSocket } from "../socket/netlink-socket.ts";
 import { decodeDevice, joinDevices, WG_GENL_NAME, writeDeviceChange, writeDeviceRequest } from "./wireguard-codec.ts";
+import type { WireguardChange, WireguardConnection, WireguardDevice, WireguardPeerChange } from "./wireguard.ts";
 
 /** What the networks of one message may take: the length of the list of peers has 16 bits. */
 const NETWORKS_A_MESSAGE = 1000;
@@ -14,8 +14,8 @@ const PEER_NETWORKS = 3;
  * Opens WireGuard of a network namespace; `undefined` where the kernel has none. The caller closes it. Throws
  * NETLINK_SYSCALL.
  */
-export function openWireguard(options: Pick<NetlinkSocketOptions, "namespace"> = {}): WireguardConnection | undefined {
-  const socket = NetlinkSocket.open(NETLINK_GENERIC, options);
+export function openWireguard(): WireguardConnection | undefined {
+  const socket = NetlinkSocket.open(NETLINK_GENERIC);
   const family = findFamily(socket, WG_GENL_NAME);
   if (family === undefined) {
     socket.close();

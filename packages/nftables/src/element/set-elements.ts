@@ -15,8 +15,6 @@ const CATCHALL_TEXT = "*";
  */
 export function setKeyShape(set: SetShape): KeyShape {
   if (set.interval && set.key.length > 1) throw invalid("interval set of a concatenation", set.name);
-  if (set.dynamic === true && (set.interval || set.size === undefined))
-    throw invalid("dynamic set of networks, or without a size:", set.name);
   return keyShape(set.key);
 }
 

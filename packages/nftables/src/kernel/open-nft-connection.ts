@@ -3,7 +3,6 @@ import {
   errnoName,
   type KernelAnswer,
   MessageWriter,
-  type NamespaceRef,
   NETLINK_ERROR_CODES,
   NETLINK_NETFILTER,
   NetlinkError,
@@ -23,8 +22,6 @@ import { listCountedRules, listFlowtables, listTables, readTableOnce } from "./r
 
 /** Both have defaults that fit a host. */
 export interface NftConnectionOptions {
-  /** Where. Default: the calling thread's namespace. */
-  readonly namespace?: NamespaceRef;
   /** Wanted size of the send buffer, which bounds a transaction. Default 64 MiB: 300,000 messages, or 4M elements. */
   readonly sendBufferBytes?: number;
 }
@@ -37,7 +34,6 @@ const KEEP_BUFFER_BYTES = 1024 * 1024;
 /** Opens nf_tables of a network namespace. The caller closes it. Throws a NetlinkError when there is no socket. */
 export function openNftConnection(options: NftConnectionOptions = {}): NftConnection {
   const socket = NetlinkSocket.open(NETLINK_NETFILTER, {
-    ...(options.namespace === undefined ? {} : { namespace: options.namespace }),
     sendBufferBytes: options.sendBufferBytes ?? SEND_BUFFER_BYTES,
   });
   let batch = new MessageWriter(64 * 1024);

@@ -1,11 +1,13 @@
 import { must, unreachable } from "@bulrush/base";
 import { type MessageWriter, NLM_F, writeNfgen } from "@bulrush/netlink";
+import { ANONYMOUS_SET_NAME } from "../compile/compile-match.ts";
 import { compileRule } from "../compile/compile-rule.ts";
+import { areIndependent } from "../compile/shared-statement.ts";
 import { keyShape } from "../element/key-shape.ts";
 import { encodeMapElements, encodeSetElements, ipv4Words, setKeyShape } from "../element/set-elements.ts";
 import { writeChain } from "../object/chain-codec.ts";
 import { type KernelElement, writeElements, writeElementsHead, writeIPv4Elements } from "../object/element-codec.ts";
-import { areIndependent } from "../compile/shared-statement.ts";
+import { writeFlowtable, writeFlowtableDevices, writeFlowtableRef } from "../object/flowtable-codec.ts";
 import {
   type RulePlace,
   writeRuleBody,
@@ -13,14 +15,12 @@ import {
   writeRulePlace,
   writeRuleStatements,
 } from "../object/rule-codec.ts";
-import { DYNAMIC_FLAGS, type KernelSet, SET_FLAG, writeSet, writeSetRef } from "../object/set-codec.ts";
-import { writeFlowtable, writeFlowtableDevices, writeFlowtableRef } from "../object/flowtable-codec.ts";
+import { type KernelSet, SET_FLAG, writeSet, writeSetRef } from "../object/set-codec.ts";
 import { SetIds } from "../object/set-id.ts";
 import { writeTable } from "../object/table-codec.ts";
 import type { MapShape, NftOperation, SetShape, TableRef } from "../operation.ts";
 import type { RuleState } from "../state.ts";
 import { FAMILY_NUMBER, NFT_MSG } from "../wire/message-type.ts";
-import { ANONYMOUS_SET_NAME } from "../compile/compile-match.ts";
 
 /** How the operation's messages begin: called once for each, before its attributes are written. */
 export type BeginMessage = (type: number, flags: number) => void;
@@ -64,15 +64,7 @@ export class OperationWriter {
       case "delete-rule":
         return this.#deleteRule(table, { table: table.name, chain: operation.chain, handle: operation.handle });
       case "add-rule":
-        return this.#rule(operation, NLM_F.CREATE | NLM_F.APPEND, {});
-      case "insert-rule":
-        return this.#rule(
-          operation,
-          NLM_F.CREATE,
-          operation.before === undefined ? {} : { position: operation.before },
-        );
-      case "replace-rule":
-        return this.#rule(operation, NLM_F.REPLACE, { handle: operation.handle });
+        return this.#rule(operation);
       case "add-set":
         return this.#message(NFT_MSG.NEWSET, add(operation), table, () => {
           const shape = setKeyShape(operation.set);
@@ -135,16 +127,12 @@ export class OperationWriter {
     this.#message(NFT_MSG.DELRULE, 0, table, () => writeRulePlace(this.#writer, place));
   }
 
-  #rule(
-    operation: { readonly table: TableRef; readonly chain: string; readonly rule: RuleState },
-    flags: number,
-    place: Partial<RulePlace>,
-  ): void {
+  #rule(operation: { readonly table: TableRef; readonly chain: string; readonly rule: RuleState }): void {
     const { table, chain, rule } = operation;
     if (areIndependent(rule.statements, table.family)) {
-      this.#begin(NFT_MSG.NEWRULE, flags);
+      this.#begin(NFT_MSG.NEWRULE, NLM_F.CREATE | NLM_F.APPEND);
       writeNfgen(this.#writer, FAMILY_NUMBER[table.family]);
-      this.#rulePlace(table.name, chain, place);
+      this.#rulePlace(table.name, chain);
       writeRuleStatements(this.#writer, rule.statements, table.family);
       writeRuleComment(this.#writer, rule.comment);
       this.#writer.endMessage();
@@ -167,18 +155,14 @@ export class OperationWriter {
       this.#elements(NFT_MSG.NEWSETELEM, NLM_F.CREATE, table, ANONYMOUS_SET_NAME, set.elements, id);
       return id;
     });
-    this.#message(NFT_MSG.NEWRULE, flags, table, () => {
-      writeRulePlace(this.#writer, { table: table.name, chain, ...place });
+    this.#message(NFT_MSG.NEWRULE, NLM_F.CREATE | NLM_F.APPEND, table, () => {
+      writeRulePlace(this.#writer, { table: table.name, chain });
       writeRuleBody(this.#writer, compiled, rule.comment, setIds);
     });
   }
 
   /** Rules come chain by chain: what names the chain is copied from the rule before. */
-  #rulePlace(table: string, chain: string, place: Partial<RulePlace>): void {
-    if (place.handle !== undefined || place.position !== undefined) {
-      writeRulePlace(this.#writer, { table, chain, ...place });
-      return;
-    }
+  #rulePlace(table: string, chain: string): void {
     if (this.#lastPlace?.table === table && this.#lastPlace.chain === chain) {
       this.#writer.raw(this.#lastPlace.bytes);
       return;
@@ -225,7 +209,7 @@ function kernelSet(set: SetShape): KernelSet {
   const shape = setKeyShape(set);
   return {
     name: set.name,
-    flags: (set.interval ? SET_FLAG.interval : 0) | (set.dynamic === true ? DYNAMIC_FLAGS : 0),
+    flags: set.interval ? SET_FLAG.interval : 0,
     keyDatatype: shape.datatype,
     keyBytes: shape.bytes,
     verdicts: false,

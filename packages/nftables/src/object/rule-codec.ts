@@ -8,23 +8,20 @@ import type { Statement } from "../statement.ts";
 import { readComment, ruleUserData } from "./user-data.ts";
 
 /** enum nft_rule_attributes */
-const NFTA_RULE = { TABLE: 1, CHAIN: 2, HANDLE: 3, EXPRESSIONS: 4, POSITION: 6, USERDATA: 7 } as const;
+const NFTA_RULE = { TABLE: 1, CHAIN: 2, HANDLE: 3, EXPRESSIONS: 4, USERDATA: 7 } as const;
 
-/** Where a rule is: with neither `handle` nor `position`, the whole chain. */
+/** Where a rule is: without `handle`, the whole chain. */
 export interface RulePlace {
   readonly table: string;
   readonly chain: string;
   /** The rule itself: to replace or delete it. */
   readonly handle?: number;
-  /** The rule that a new one goes in front of. */
-  readonly position?: number;
 }
 
 export function writeRulePlace(writer: MessageWriter, place: RulePlace): void {
   writer.attrString(NFTA_RULE.TABLE, place.table);
   if (place.chain !== "") writer.attrString(NFTA_RULE.CHAIN, place.chain);
   if (place.handle !== undefined) writer.attrU64be(NFTA_RULE.HANDLE, place.handle);
-  if (place.position !== undefined) writer.attrU64be(NFTA_RULE.POSITION, place.position);
 }
 
 /** `setIds` are the ids of the rule's anonymous sets, which were made before it in the same batch. */

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { FakeNft } from "../fake/fake-nft.ts";
+import { FakeNft } from "../testing/fake-nft.ts";
 import { describeOperation } from "../operation.ts";
 import type { TableReadback } from "../readback.ts";
 import type {

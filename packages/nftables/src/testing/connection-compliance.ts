@@ -35,8 +35,6 @@ const KINDS: Readonly<Record<NftOperation["kind"], true>> = {
   "delete-chain": true,
   "flush-chain": true,
   "add-rule": true,
-  "insert-rule": true,
-  "replace-rule": true,
   "delete-rule": true,
   "add-set": true,
   "delete-set": true,
@@ -285,7 +283,7 @@ function readbackCompliance(open: () => NftConnection): void {
     nft.close();
   });
 
-  void test("rules are put where they belong: appended, inserted, replaced, deleted by handle", () => {
+  void test("rules are appended in order and deleted by handle", () => {
     const nft = open();
     const marked = (value: number): RuleState => ({ ...ACCEPT, comment: String(value) });
     const comments = (): (string | undefined)[] =>
@@ -296,14 +294,8 @@ function readbackCompliance(open: () => NftConnection): void {
     const handle = (index: number): number => nft.readTable("ip", "t")?.chains.get("a")?.rules[index]?.handle ?? -1;
     nft.run(build((tx) => tx.addTable(T).addChain(T, "a").addRule(T, "a", marked(1)).addRule(T, "a", marked(2))));
     assert.deepEqual(comments(), ["1", "2"]);
-    nft.run(build((tx) => tx.insertRule(T, "a", marked(0))));
-    assert.deepEqual(comments(), ["0", "1", "2"]);
-    nft.run(build((tx) => tx.insertRule(T, "a", marked(15), handle(2))));
-    assert.deepEqual(comments(), ["0", "1", "15", "2"]);
-    nft.run(build((tx) => tx.replaceRule(T, "a", handle(1), marked(11))));
-    assert.deepEqual(comments(), ["0", "11", "15", "2"]);
     nft.run(build((tx) => tx.deleteRule(T, "a", handle(0))));
-    assert.deepEqual(comments(), ["11", "15", "2"]);
+    assert.deepEqual(comments(), ["2"]);
     nft.close();
   });
 }

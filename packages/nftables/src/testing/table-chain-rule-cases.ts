@@ -195,18 +195,6 @@ export const TABLE_CHAIN_RULE_CASES: readonly ComplianceCase[] = [
     fails: ["0 ENOENT"],
   },
   {
-    name: "replace-rule of a missing rule fails",
-    before: (tx) => tx.addChain(T, "a"),
-    run: (tx) => tx.replaceRule(T, "a", 99_999, ACCEPT),
-    fails: ["0 ENOENT"],
-  },
-  {
-    name: "insert-rule before a missing rule fails",
-    before: (tx) => tx.addChain(T, "a"),
-    run: (tx) => tx.insertRule(T, "a", ACCEPT, 99_999),
-    fails: ["0 ENOENT"],
-  },
-  {
     name: "every failing operation is named",
     run: (tx) => tx.addChain(T, "a").deleteChain(T, "none").addRule(T, "a", jump("none")).deleteSet(T, "none"),
     fails: ["1 ENOENT", "2 ENOENT", "3 ENOENT"],

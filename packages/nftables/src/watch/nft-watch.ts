@@ -8,8 +8,6 @@ export interface NftChange {
 
 /** Callbacks run on the thread that opened the watch, never from inside one of its calls. */
 export interface NftWatchOptions {
-  /** Path or open file descriptor of the namespace to watch. Default: the calling thread's. */
-  readonly namespace?: string | number;
   readonly onChange: (change: NftChange) => void;
   /** Some changes did not fit into the buffer: anything may have been touched. */
   readonly onLost: () => void;

@@ -12,7 +12,6 @@ export function openNftWatch(options: NftWatchOptions): NftWatch {
   const monitor = openMonitor({
     protocol: NETLINK_NETFILTER,
     groups: 1 << (GROUP - 1),
-    ...(options.namespace === undefined ? {} : { namespace: options.namespace }),
     onDatagram: (datagram) => {
       changes.push(...reader.read(datagram));
     },

@@ -4,7 +4,7 @@ import type { TableState } from "@bulrush/nftables";
 import type { Interfaces } from "../../kernel/interfaces.ts";
 import type { FlowAccess, RouteAccess } from "../../kernel/kernel.ts";
 import { HOOK_CHAIN, layered } from "../policy/render/layer.ts";
-import { type JudgedPacket, PacketJudge } from "./packet-evaluator.ts";
+import { type FirstPacket, PacketEvaluator } from "./packet-evaluator.ts";
 
 /** enum ip_conntrack_status: IPS_EXPECTED, of a flow that another one has announced. */
 const EXPECTED = 1;
@@ -64,7 +64,7 @@ export function judgeOfFlows(inputs: Omit<RecheckInputs, "conntrack">): (flow: F
   const benches = new Map<Family, Bench>();
   for (const [family, table] of tables) {
     const ways = new Ways(routes, family, interfaces);
-    benches.set(family, { ways, judge: new PacketJudge(table), uplinks, isWorkload });
+    benches.set(family, { ways, judge: new PacketEvaluator(table), uplinks, isWorkload });
   }
   return (flow) => {
     const bench = benches.get(flow.family);
@@ -86,7 +86,7 @@ function flowKey({ original, protocol, zone }: Flow): string {
 /** What flows of one family are judged by. */
 interface Bench {
   readonly ways: Ways;
-  readonly judge: PacketJudge;
+  readonly judge: PacketEvaluator;
   readonly uplinks: readonly string[];
   readonly isWorkload: RecheckInputs["isWorkload"];
 }
@@ -123,7 +123,7 @@ function isDenied(flow: Flow, bench: Bench): boolean {
 
 function isDeniedBetween(flow: Flow, from: string, to: string, { isWorkload, judge, ways }: Bench): boolean {
   const { original, reply } = flow;
-  const packet: JudgedPacket = {
+  const packet: FirstPacket = {
     family: flow.family,
     inInterface: from,
     outInterface: to,
@@ -134,7 +134,7 @@ function isDeniedBetween(flow: Flow, from: string, to: string, { isWorkload, jud
     destinationPort: reply.sourcePort,
     status: flow.status,
   };
-  const sent: JudgedPacket = {
+  const sent: FirstPacket = {
     ...packet,
     outInterface: LOCAL,
     destination: original.destination,
@@ -147,13 +147,13 @@ function isDeniedBetween(flow: Flow, from: string, to: string, { isWorkload, jud
     if (outInterface === undefined) return false;
     const output = [layered("raw", HOOK_CHAIN.output), { ...sent, outInterface }] as const;
     const postrouting = [layered("mangle", HOOK_CHAIN.postrouting), { ...packet, inInterface: LOCAL }] as const;
-    return judge.judge(packet, [output, filter("output"), postrouting]) === "drop";
+    return judge.evaluate(packet, [output, filter("output"), postrouting]) === "drop";
   }
   const prerouting = [layered("mangle", HOOK_CHAIN.prerouting), sent] as const;
   const rest = [prerouting, filter(to === LOCAL ? "input" : "forward")];
   // Do-not-track policy is of host endpoints. For workloads there are only routes to be asked, of which nothing is known.
   const chains = isWorkload(from) ? rest : [[layered("raw", HOOK_CHAIN.prerouting), sent] as const, ...rest];
-  return judge.judge(packet, chains) === "drop";
+  return judge.evaluate(packet, chains) === "drop";
 }
 
 /** This host itself, as the interface of a packet that comes from it or goes to it. */

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import type { Flow } from "@bulrush/netlink";
-import { FakeNft, Transaction } from "@bulrush/nftables";
+import { Transaction } from "@bulrush/nftables";
+import { FakeNft } from "@bulrush/nftables/testing";
 import { EndedFlows, type Moment } from "./ended-flows.ts";
 
 const MINUTE_MS = 60_000;

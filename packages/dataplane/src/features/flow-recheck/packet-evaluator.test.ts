@@ -4,12 +4,12 @@ import type { ToDataplane } from "@bulrush/proto";
 import { testConfig } from "../../testing/config.ts";
 import { hostEndpoint, ipSet, policy, policyId, profile, rule, tier, workload } from "../../testing/messages.ts";
 import { renderRuleset } from "../policy/render-ruleset.ts";
-import { type JudgedPacket, type Judgement, PacketJudge } from "./packet-evaluator.ts";
+import { type FirstPacket, type Outcome, PacketEvaluator } from "./packet-evaluator.ts";
 
 const P = policyId("np/default/p");
 const TCP = { name: "tcp" } as const;
 const OPEN = profile("open", [rule("allow")], [rule("allow")]);
-const PACKET: JudgedPacket = {
+const PACKET: FirstPacket = {
   family: 4,
   inInterface: "eth0",
   outInterface: "calia",
@@ -24,10 +24,10 @@ const PACKET: JudgedPacket = {
 /** What comes through the host to pod `a`, under a policy of these rules for what comes in. */
 function judge(
   rules: readonly ReturnType<typeof rule>[],
-  packet: Partial<JudgedPacket> = {},
+  packet: Partial<FirstPacket> = {},
   more: readonly ToDataplane[] = [],
   fields: Parameters<typeof workload>[1] = {},
-): Judgement {
+): Outcome {
   const messages = [
     ...more,
     policy(P, rules),
@@ -37,12 +37,12 @@ function judge(
   const family = packet.family ?? 4;
   const table =
     renderRuleset(messages, testConfig()).find((one) => one.family === (family === 4 ? "ip" : "ip6")) ?? assert.fail();
-  return new PacketJudge(table).judge({ ...PACKET, ...packet }, [["filter-FORWARD"]]);
+  return new PacketEvaluator(table).evaluate({ ...PACKET, ...packet }, [["filter-FORWARD"]]);
 }
 
 const ports = (...numbers: readonly number[]) => numbers.map((number) => ({ first: number, last: number }));
 
-describe("PacketJudge", () => {
+describe("PacketEvaluator", () => {
   it("lets what a rule allows through, and drops what none does", () => {
     const web = [rule("allow", { protocol: TCP, dst_ports: ports(80) })];
     assert.equal(judge(web), "accept");
@@ -125,8 +125,8 @@ describe("PacketJudge", () => {
       hostEndpoint("eth0", { name: "eth0", tiers: [tier("default", [policyId("gnp/q")], [policyId("gnp/q")])] }),
     ];
     const table = renderRuleset(messages, testConfig())[0] ?? assert.fail();
-    const input = (destinationPort: number): Judgement =>
-      new PacketJudge(table).judge({ ...PACKET, outInterface: "", destinationPort }, [
+    const input = (destinationPort: number): Outcome =>
+      new PacketEvaluator(table).evaluate({ ...PACKET, outInterface: "", destinationPort }, [
         ["mangle-PREROUTING"],
         ["filter-INPUT"],
       ]);

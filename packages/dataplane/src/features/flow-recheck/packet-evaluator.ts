@@ -5,7 +5,7 @@ import { protocolLiteral } from "../policy/render/rule/protocol.ts";
 import { SetContents } from "./set-contents.ts";
 
 /** What rules may ask of a packet that starts a flow. */
-export interface JudgedPacket {
+export interface FirstPacket {
   readonly family: Family;
   /** "" where the packet has none: it comes from this host, or is for it. */
   readonly inInterface: string;
@@ -23,20 +23,20 @@ export interface JudgedPacket {
 }
 
 /** `unknown`: it takes more than is known of the packet. */
-export type Judgement = "accept" | "drop" | "unknown";
+export type Outcome = "accept" | "drop" | "unknown";
 
 type Match = boolean | "unknown";
 /** `undefined`: not known. */
 type Value = Literal | undefined;
 /** How a chain ends: `end` is its last rule, or a return. */
-type ChainEnd = Judgement | "end";
+type ChainEnd = Outcome | "end";
 
 /** A chain that leads back to itself is refused by the kernel; this only keeps a fault of ours from going on for ever. */
 const MAX_DEPTH = 32;
 
 /** A packet and the marks that it has by now. */
 interface Walk {
-  readonly packet: JudgedPacket;
+  readonly packet: FirstPacket;
   mark: number;
 }
 
@@ -45,11 +45,11 @@ interface Walk {
  * them. A limit is taken as not reached, so that policy alone decides. What cannot be known of a packet makes the answer
  * `unknown`, never a guess.
  */
-export class PacketJudge {
+export class PacketEvaluator {
   readonly #table: TableState;
   readonly #sets: SetContents;
 
-  /** The table must not change while the judge is in use. */
+  /** The table must not change while the evaluator is in use. */
   constructor(table: TableState) {
     this.#table = table;
     this.#sets = new SetContents(table.sets);
@@ -59,7 +59,7 @@ export class PacketJudge {
    * Of the base chains that are named, in this order; a chain that is not there lets everything through. Marks go on from
    * one to the next.
    */
-  judge(packet: JudgedPacket, baseChains: readonly (readonly [name: string, packet?: JudgedPacket])[]): Judgement {
+  evaluate(packet: FirstPacket, baseChains: readonly (readonly [name: string, packet?: FirstPacket])[]): Outcome {
     let mark = 0;
     for (const [name, seen] of baseChains) {
       if (!this.#table.chains.has(name)) continue;
@@ -115,7 +115,6 @@ export class PacketJudge {
         case "notrack":
         case "set-dscp":
         case "flow-offload":
-        case "set-element":
           // These affect neither the verdict nor a field that the evaluator knows.
           break;
         case "nat":
@@ -213,7 +212,7 @@ export class PacketJudge {
   }
 }
 
-function payloadOf(field: Extract<Operand, { kind: "payload" }>["field"], packet: JudgedPacket): Literal | undefined {
+function payloadOf(field: Extract<Operand, { kind: "payload" }>["field"], packet: FirstPacket): Literal | undefined {
   switch (field) {
     case "ip saddr":
     case "ip6 saddr":

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { beforeEach, describe, it } from "node:test";
-import { FakeNft, NFT_ERROR_CODES, NftError, type RuleState, type TableReadback } from "@bulrush/nftables";
+import { NFT_ERROR_CODES, NftError, type RuleState, type TableReadback } from "@bulrush/nftables";
+import { FakeNft } from "@bulrush/nftables/testing";
 import { FakeHost } from "../../testing/fake-host.ts";
 import { IN_SYNC } from "../../testing/messages.ts";
 import { planRemoval } from "./plan-removal.ts";

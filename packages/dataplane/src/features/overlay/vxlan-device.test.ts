@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import type { InterfaceAddress, Link, VxlanInfo } from "@bulrush/netlink";
+import type { InterfaceAddress, Link } from "@bulrush/netlink";
+import type { VxlanInfo } from "@bulrush/netlink/testing";
 import { planVxlanDevice, type VxlanDevice } from "./vxlan-device.ts";
 
 const WANTED: VxlanDevice = {

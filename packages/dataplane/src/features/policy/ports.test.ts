@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { DataplaneRule } from "@bulrush/proto";
 import { testConfig } from "../../testing/config.ts";
 import { ipSet, policy, policyId, rule, tier, workload } from "../../testing/messages.ts";
-import { type JudgedPacket, PacketJudge } from "../flow-recheck/packet-evaluator.ts";
+import { type FirstPacket, PacketEvaluator } from "../flow-recheck/packet-evaluator.ts";
 import { renderRuleset } from "./render-ruleset.ts";
 
 const P = policyId("np/default/p");
@@ -17,10 +17,10 @@ const isNamed = (protocol: Protocol, port: number): boolean =>
   (protocol === "tcp" && port === 5000) || (protocol === "udp" && port === 5001);
 
 /** Whether a packet into the pod is let through by the one rule. */
-function allows(fields: Partial<DataplaneRule>): (packet: Partial<JudgedPacket>) => boolean {
+function allows(fields: Partial<DataplaneRule>): (packet: Partial<FirstPacket>) => boolean {
   const messages = [NAMED, policy(P, [rule("allow", fields)]), workload("a", { tiers: [tier("default", [P])] })];
-  const judge = new PacketJudge(renderRuleset(messages, testConfig())[0] ?? assert.fail());
-  const plain: JudgedPacket = {
+  const judge = new PacketEvaluator(renderRuleset(messages, testConfig())[0] ?? assert.fail());
+  const plain: FirstPacket = {
     family: 4,
     inInterface: "eth0",
     outInterface: "calia",
@@ -32,7 +32,7 @@ function allows(fields: Partial<DataplaneRule>): (packet: Partial<JudgedPacket>)
     status: 0,
   };
   return (packet) => {
-    const judgement = judge.judge({ ...plain, ...packet }, [["filter-FORWARD"]]);
+    const judgement = judge.evaluate({ ...plain, ...packet }, [["filter-FORWARD"]]);
     assert.notEqual(judgement, "unknown");
     return judgement === "accept";
   };

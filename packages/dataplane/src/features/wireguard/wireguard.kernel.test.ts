@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { after, before, it } from "node:test";
 import { openRouteConnection, openWireguard } from "@bulrush/netlink";
+import { withNetworkNamespace } from "@bulrush/netlink/testing";
 import { wireguardPublicKey } from "@bulrush/netlink/testing";
 import type { ToDataplane } from "@bulrush/proto";
 import { kernelTests, waitFor } from "@bulrush/testkit";
@@ -105,10 +106,10 @@ kernelTests(import.meta.filename, () => {
   }, async () => {
     await waitFor("the device has a key", () => ownKey() !== "");
     // The other host, by hand.
-    const routes = openRouteConnection({ namespace: FAR_NAMESPACE });
+    const routes = withNetworkNamespace(FAR_NAMESPACE, openRouteConnection);
     routes.write({ kind: "add-link", plain: { name: "wg0", kind: "wireguard", up: true } });
     routes.close();
-    const wireguard = openWireguard({ namespace: FAR_NAMESPACE }) ?? assert.fail("no WireGuard");
+    const wireguard = withNetworkNamespace(FAR_NAMESPACE, openWireguard) ?? assert.fail("no WireGuard");
     const peer = { publicKey: ownKey(), endpoint: "192.168.7.1:51820", allowedIps: ["10.65.1.0/26"] };
     wireguard.change({ name: "wg0", privateKey: farKey, port: 51820, peers: [peer] });
     lab.run(`ip -n ext addr add ${FAR_POD}/32 dev wg0`);

@@ -1,13 +1,7 @@
 import assert from "node:assert/strict";
 import { beforeEach, describe, it } from "node:test";
-import {
-  describeOperation,
-  NFT_ERROR_CODES,
-  NftError,
-  type NftFailure,
-  type TableFamily,
-  type Transaction,
-} from "@bulrush/nftables";
+import { NFT_ERROR_CODES, NftError, type TableFamily, type Transaction } from "@bulrush/nftables";
+import { describeOperation, type NftFailure } from "@bulrush/nftables/testing";
 import type { DataplaneHandle } from "../../api/handle.ts";
 import { FakeHost } from "../../testing/fake-host.ts";
 import { ipSetDelta } from "../../testing/messages.ts";

@@ -1,3 +1,4 @@
+import { unreachable } from "@bulrush/base";
 import type { ChainState, Statement, VerdictMapState } from "@bulrush/nftables";
 
 /** An object of a table by kind and name: "chain filter-cali-INPUT", "set cali40s-...", "map ...", "flowtable ...". */
@@ -51,12 +52,22 @@ function addReference(statement: Statement, keys: Set<ObjectKey>): void {
     case "vmap":
       keys.add(mapKey(statement.map));
       return;
-    case "set-element":
-      keys.add(setKey(statement.set));
-      return;
     case "flow-offload":
       keys.add(flowtableKey(statement.flowtable));
       return;
+    case "connlimit":
+    case "counter":
+    case "limit":
+    case "log":
+    case "masquerade":
+    case "nat":
+    case "nflog":
+    case "notrack":
+    case "reject":
+    case "set-dscp":
+    case "set-mark":
+      return;
     default:
+      unreachable(statement);
   }
 }

@@ -112,8 +112,6 @@ function count(operation: NftOperation, tally: Tally): void {
   switch (operation.kind) {
     case "add-set":
     case "add-map":
-      tally.created = true;
-      return;
     case "add-chain":
       tally.created = true;
       return;
@@ -123,8 +121,6 @@ function count(operation: NftOperation, tally: Tally): void {
       tally.deleted = true;
       return;
     case "add-rule":
-    case "insert-rule":
-    case "replace-rule":
       tally.rulesIn++;
       return;
     case "delete-rule":
@@ -143,7 +139,13 @@ function count(operation: NftOperation, tally: Tally): void {
     case "delete-map-elements":
       tally.elementsOut += operation.keys.length;
       return;
-    default:
+    case "add-table":
+    case "delete-table":
+    case "flush-set":
+    case "add-flowtable":
+    case "delete-flowtable":
+    case "delete-flowtable-devices":
+      return;
   }
 }
 
@@ -152,13 +154,14 @@ function objectOf(operation: NftOperation): TouchedObject | undefined {
   switch (operation.kind) {
     case "add-table":
     case "delete-table":
+    case "add-flowtable":
+    case "delete-flowtable":
+    case "delete-flowtable-devices":
       return undefined;
     case "add-chain":
     case "delete-chain":
     case "flush-chain":
     case "add-rule":
-    case "insert-rule":
-    case "replace-rule":
     case "delete-rule":
       return { kind: "chain", name: `${family} ${operation.chain}` };
     case "add-set":

@@ -55,6 +55,7 @@ function stageOf(operation: NftOperation, newChains: ReadonlySet<string>): numbe
     case "delete-set":
       return 3;
     default:
+      // The atomic stage is safe for any operation.
       return 2;
   }
 }

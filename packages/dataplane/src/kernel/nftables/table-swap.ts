@@ -48,7 +48,7 @@ export function removeTable(transaction: Transaction, { family, name }: Pick<Tab
 
 /**
  * True when a plan makes an interval set in the place of one of the same name. What a batch puts into a new interval set
- * shows a moment after its rules do (sets-ahead.ts), and this one cannot go ahead.
+ * shows a moment after its rules do (stage-transaction.ts), and this one cannot go ahead.
  */
 export function remakesIntervalSet({ operations }: Transaction): boolean {
   const deleted = new Set<string>();

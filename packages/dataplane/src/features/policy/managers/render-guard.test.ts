@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { isDeepStrictEqual } from "node:util";
-import { formatRule } from "@bulrush/nftables";
+import { formatRule } from "@bulrush/nftables/testing";
 import type { DataplaneRule, ToDataplane } from "@bulrush/proto";
 import type { Log } from "../../../api/handle.ts";
 import { WorkloadEndpoints } from "../../../core/workload-endpoints.ts";

@@ -51,7 +51,7 @@ export function profileChain(direction: Direction, profile: string): string {
 }
 
 /** Chain prefixes of one interface's endpoint: workload, host, host for forwarded packets. */
-export const ENDPOINT_PREFIX = {
+const ENDPOINT_PREFIX = {
   workload: { ingress: "cali-tw-", egress: "cali-fw-" },
   host: { ingress: "cali-fh-", egress: "cali-th-" },
   forward: { ingress: "cali-fhfw-", egress: "cali-thfw-" },

@@ -208,9 +208,7 @@ function chainReadback(name: string, chain: FakeChain, family: TableFamily): Cha
 }
 
 function setReadback(set: FakeSet): SetReadback {
-  const { dynamic, name, key, interval, size } = set.shape;
-  if (dynamic === true)
-    return { name, key, interval, ...(size === undefined ? {} : { size }), dynamic, elements: new Set() };
+  const { name, key, interval, size } = set.shape;
   const shape = setKeyShape(set.shape);
   const elements = new Set<string>();
   for (const { range } of set.elements.values())

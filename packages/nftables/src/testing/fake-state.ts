@@ -73,10 +73,10 @@ export function ruleTargets(rule: RuleState): string[] {
   return targets;
 }
 
-/** How a rule uses a named set or map: it looks into it, or adds to it. */
+/** How a rule uses a named set or map. */
 interface SetUse {
   readonly name: string;
-  readonly use: "set" | "map" | "add";
+  readonly use: "set" | "map";
 }
 
 /** Named sets and maps that a rule uses. */
@@ -84,7 +84,6 @@ export function ruleSets(rule: RuleState): SetUse[] {
   const sets: SetUse[] = [];
   for (const statement of rule.statements) {
     if (statement.kind === "vmap") sets.push({ name: statement.map, use: "map" });
-    else if (statement.kind === "set-element") sets.push({ name: statement.set, use: "add" });
     else if (statement.kind === "match" && statement.right.kind === "set")
       sets.push({ name: statement.right.name, use: "set" });
   }

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { Worker } from "node:worker_threads";
 import { kernelTests, otherNamespace } from "@bulrush/testkit";
 import { withNetworkNamespace } from "./namespace.ts";
-import { openRouteConnection } from "./route/open-route-connection.ts";
+import { openRouteConnection } from "../route/open-route-connection.ts";
 
 const OWN = "/proc/thread-self/ns/net";
 
@@ -17,9 +17,10 @@ kernelTests(import.meta.filename, () => {
     const source = `
       import { parentPort } from "node:worker_threads";
       import { readlinkSync } from "node:fs";
-      const { withNetworkNamespace, openRouteConnection } = await import(${JSON.stringify(import.meta.resolve("./index.ts"))});
+      const { openRouteConnection } = await import(${JSON.stringify(import.meta.resolve("../index.ts"))});
+      const { withNetworkNamespace } = await import("${import.meta.resolve("./namespace.ts")}");
       const path = ${JSON.stringify(other.path)};
-      const connection = openRouteConnection({ namespace: path });
+      const connection = withNetworkNamespace(path, openRouteConnection);
       withNetworkNamespace(path, () => {
         parentPort.postMessage({ inside: readlinkSync("${OWN}"), links: connection.links().length });
         // The main thread looks where it is while this one is elsewhere.

@@ -1,4 +1,4 @@
 import { FakeNft } from "./fake-nft.ts";
-import { connectionCompliance } from "../testing/connection-compliance.ts";
+import { connectionCompliance } from "./connection-compliance.ts";
 
 connectionCompliance(() => new FakeNft());

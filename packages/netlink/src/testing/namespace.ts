@@ -1,8 +1,8 @@
 import { assert } from "@bulrush/base";
 import { closeSync, openSync, stat } from "node:fs";
-import { NETLINK_ERROR_CODES, NetlinkError } from "./errors.ts";
-import { errnoName, errnoOf, systemError } from "./system/errno.ts";
-import { native } from "./system/native.ts";
+import { NETLINK_ERROR_CODES, NetlinkError } from "../errors.ts";
+import { errnoName, errnoOf, systemError } from "../system/errno.ts";
+import { native } from "../system/native.ts";
 
 /** A network namespace: the path of its file ("/run/netns/x", "/proc/1/ns/net") or an open file descriptor of it. */
 export type NamespaceRef = string | number;

@@ -125,16 +125,7 @@ export class FakeOperations {
       case "flush-chain":
         return setRules(table, operation.chain, () => []);
       case "add-rule":
-        return this.#addRule(table, operation.chain, operation.rule, (rules, rule) => [...rules, rule]);
-      case "insert-rule":
-        return this.#addRule(table, operation.chain, operation.rule, (rules, rule) => {
-          const at = operation.before === undefined ? 0 : indexOfHandle(rules, operation.before);
-          return rules.toSpliced(at, 0, rule);
-        });
-      case "replace-rule":
-        return this.#addRule(table, operation.chain, operation.rule, (rules, rule) =>
-          rules.toSpliced(indexOfHandle(rules, operation.handle), 1, rule),
-        );
+        return this.#addRule(table, operation.chain, operation.rule);
       case "delete-rule":
         return setRules(table, operation.chain, (rules) => rules.toSpliced(indexOfHandle(rules, operation.handle), 1));
       case "add-set":
@@ -179,25 +170,18 @@ export class FakeOperations {
     return copy;
   }
 
-  #addRule(
-    table: FakeTable,
-    chain: string,
-    rule: RuleState,
-    place: (rules: readonly FakeRule[], rule: FakeRule) => readonly FakeRule[],
-  ): boolean {
+  #addRule(table: FakeTable, chain: string, rule: RuleState): boolean {
     if (!table.chains.has(chain)) refuse("ENOENT");
     if (rule.statements.some(({ kind }) => this.#missing.has(kind))) refuse("ENOENT");
     for (const { name, use } of ruleSets(rule)) {
       const set = table.sets.get(name) ?? refuse("ENOENT");
       if (use === "map" && set.kind !== "map") refuse("EINVAL");
-      // No time for its elements.
-      if (use === "add" && (set.kind !== "set" || set.shape.dynamic !== true)) refuse("EOPNOTSUPP");
     }
     for (const target of ruleTargets(rule)) checkTarget(table, target);
     const flowtable = ruleFlowtable(rule);
     if (flowtable !== undefined && !table.flowtables.has(flowtable)) refuse("ENOENT");
     const added: FakeRule = { handle: this.#nextHandle(), rule };
-    return setRules(table, chain, (rules) => place(rules, added));
+    return setRules(table, chain, (rules) => [...rules, added]);
   }
 }
 
@@ -270,8 +254,8 @@ function addSet(table: FakeTable, set: FakeSet | FakeMap, exclusive: boolean): b
 
 function shapeText(set: FakeSet | FakeMap): string {
   if (set.kind === "map") return `map ${set.shape.key}`;
-  const { dynamic, interval, key, size } = set.shape;
-  return `set ${key.join(" . ")} ${interval} ${size ?? ""} ${dynamic === true}`;
+  const { interval, key, size } = set.shape;
+  return `set ${key.join(" . ")} ${interval} ${size ?? ""}`;
 }
 
 function findSet(table: FakeTable, name: string): FakeSet | FakeMap {
