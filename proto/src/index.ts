@@ -101,4 +101,3 @@ export {
 } from "./sync/message.ts";
 export { revisionNumber } from "./sync/revision.ts";
 export { hashValue } from "./sync/value-hash.ts";
-export { websocketHeader } from "./sync/websocket.ts";

@@ -1,11 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { websocketHeader } from "@bulrush/proto";
 import fc from "fast-check";
 import { FrameReader, maskedFrame } from "./frame-reader.ts";
 
+/** An unmasked binary frame (RFC 6455 section 5.2). */
 function serverFrame(payload: Uint8Array): Buffer {
-  return Buffer.concat([websocketHeader(payload.length), payload]);
+  const { length } = payload;
+  const hex = (digits: number): string => length.toString(16).padStart(digits, "0");
+  const header = length < 126 ? `82${hex(2)}` : length < 65_536 ? `827e${hex(4)}` : `827f${hex(16)}`;
+  return Buffer.concat([Buffer.from(header, "hex"), payload]);
 }
 
 test("frames come out whole however the bytes are cut", () => {

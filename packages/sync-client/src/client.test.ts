@@ -152,7 +152,7 @@ const BREACHES: readonly (readonly [string, readonly ServerMessage[], RegExp])[]
     /reject during snapshot/,
   ],
   ["another syncer", [welcome({ syncer: "bgp" })], /serves bgp, not felix/],
-  ["a newer version", [welcome({ version: PROTOCOL_VERSION + 1 })], /version \d+ of the protocol, not/],
+  ["a newer version", [welcome({ version: PROTOCOL_VERSION + 1 })], /protocol version \d+, but this client requires/],
   ["a resume that was not asked for", [welcome({ resume: "deltas" })], /resumes at 10/],
   ["a delta during the snapshot", [welcome(), deltaOf(10, 11)], /delta during snapshot/],
   ["a status during the snapshot", [welcome(), IN_SYNC], /status during snapshot/],

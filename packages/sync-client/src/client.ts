@@ -47,6 +47,15 @@ export function createSyncClient(options: SyncClientOptions): SyncClient {
   return new Client(options);
 }
 
+/** The client's relation to a server, which decides what its loop does next. */
+type Upstream =
+  /** Dial after the delay. */
+  | { readonly type: "none"; readonly delayMs: number }
+  /** Wait. `ended` resolves at the next transition. */
+  | { readonly type: "following"; readonly link: Link; readonly ended: PromiseWithResolvers<void> }
+  /** Look for another server, and keep this link until one accepts. */
+  | { readonly type: "leaving"; readonly link: Link };
+
 class Client implements SyncClient {
   readonly #options: SyncClientOptions;
   readonly #log: Logger | undefined;
@@ -67,14 +76,9 @@ class Client implements SyncClient {
   readonly #clientId: string;
   readonly #abort = new AbortController();
   readonly #maxPending: number;
-  /** The server that is followed. */
-  #link: Link | undefined;
+  #upstream: Upstream = { type: "none", delayMs: 0 };
+  /** Independent of `#upstream`: a race continues if the current link is lost. */
   #race: DialRace | undefined;
-  /** Resolves when the loop has to look again: the link is lost, or is to be left. */
-  #attention: PromiseWithResolvers<void> = Promise.withResolvers();
-  #wantsMove = false;
-  /** Before the next dial, after a loss; 0: none. */
-  #lossDelayMs = 0;
   #badKeyWarnedMs: number | undefined;
   #loop: Promise<void> | undefined;
 
@@ -148,7 +152,7 @@ class Client implements SyncClient {
     this.#link?.close();
     this.#acks.disconnect();
     this.#stale.stop();
-    this.#attention.resolve();
+    this.#enter({ type: "none", delayMs: 0 });
     await this.#delivery.stop();
     await this.#loop;
     this.#state.set({ phase: "stopped" });
@@ -168,18 +172,31 @@ class Client implements SyncClient {
 
   /** Ends only when the client is stopped: whatever fails is tried again. */
   async #run(): Promise<void> {
-    const { signal } = this.#abort;
-    while (!signal.aborted) {
-      if (this.#link === undefined) {
-        const delayMs = this.#lossDelayMs;
-        this.#lossDelayMs = 0;
-        await this.#wait(delayMs > 0 ? delayMs : await this.#dial());
-        continue;
+    while (!this.#abort.signal.aborted) {
+      const upstream = this.#upstream;
+      switch (upstream.type) {
+        case "none":
+          this.#enter({ type: "none", delayMs: 0 });
+          await this.#wait(upstream.delayMs > 0 ? upstream.delayMs : await this.#dial());
+          break;
+        case "following":
+          await upstream.ended.promise;
+          break;
+        case "leaving":
+          this.#enter({ type: "following", link: upstream.link, ended: Promise.withResolvers() });
+          await this.#move();
+          break;
       }
-      await this.#attention.promise;
-      this.#attention = Promise.withResolvers();
-      if (this.#wantsMove && !signal.aborted) await this.#move();
     }
+  }
+
+  #enter(upstream: Upstream): void {
+    if (this.#upstream.type === "following") this.#upstream.ended.resolve();
+    this.#upstream = upstream;
+  }
+
+  get #link(): Link | undefined {
+    return this.#upstream.type === "none" ? undefined : this.#upstream.link;
   }
 
   /** Without a server: dials until one takes us or all that were dialled failed. Returns the delay before the next. */
@@ -203,7 +220,6 @@ class Client implements SyncClient {
 
   /** To another server, while this one is still followed. */
   async #move(): Promise<void> {
-    this.#wantsMove = false;
     await this.#servers.refresh();
     const left = this.#link;
     if (this.#abort.signal.aborted || left === undefined) return;
@@ -322,8 +338,7 @@ class Client implements SyncClient {
   #follow(link: Link, welcome: Welcome): void {
     const left = this.#link;
     left?.close();
-    this.#link = link;
-    this.#wantsMove = false;
+    this.#enter({ type: "following", link, ended: Promise.withResolvers() });
     this.#stale.stop();
     this.#freshness.onWelcome(welcome);
     this.#acks.disconnect();
@@ -356,12 +371,11 @@ class Client implements SyncClient {
 
   /** The loop is to look for another server. */
   #leave(): void {
-    this.#wantsMove = true;
-    this.#attention.resolve();
+    if (this.#link !== undefined) this.#enter({ type: "leaving", link: this.#link });
   }
 
   #onLost(link: Link, error: Error): void {
-    this.#link = undefined;
+    this.#enter({ type: "none", delayMs: this.#choice.delayAfter(link.address, error, this.#isStable(link)) });
     // A server that broke the order may have left us with part of a change: only a whole snapshot mends that.
     if (error instanceof SyncClientError && error.code === "SYNC_CLIENT_PROTOCOL") {
       this.#stream.position = undefined;
@@ -373,9 +387,7 @@ class Client implements SyncClient {
     // A rolling update or a node drain closes streams this way.
     const isPlanned = ["draining", "rebalancing"].some((code) => code === link.goodbye?.data?.["goodbye"]);
     this.#log?.[isPlanned ? "info" : "warn"]("Lost sync server", { server: formatServerAddress(link.address), error });
-    this.#lossDelayMs = this.#choice.delayAfter(link.address, error, this.#isStable(link));
     if (this.#race !== undefined) this.#state.set({ phase: "connecting" });
-    this.#attention.resolve();
   }
 
   #isStable(link: Link): boolean {

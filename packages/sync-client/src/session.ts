@@ -141,7 +141,7 @@ export class Session {
     const { stream, syncer } = this.#options;
     const { version, epoch, sequence } = welcome;
     if (version !== PROTOCOL_VERSION)
-      throw broken(`Server speaks version ${version} of the protocol, not ${PROTOCOL_VERSION}`);
+      throw broken(`Server uses protocol version ${version}, but this client requires version ${PROTOCOL_VERSION}`);
     if (welcome.syncer !== syncer) throw broken(`Server serves ${welcome.syncer}, not ${syncer}`);
     if (welcome.resume === "deltas") {
       const { position } = stream;

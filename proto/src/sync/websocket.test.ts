@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { websocketHeader } from "./websocket.ts";
+import { websocketHeaderBytes, writeWebsocketHeader } from "./websocket.ts";
 
 /** RFC 6455 section 5.2: FIN and opcode 2, then the length in 7, 7 + 16 or 7 + 64 bits. */
 const HEADERS: readonly (readonly [number, string])[] = [
@@ -16,6 +16,8 @@ const HEADERS: readonly (readonly [number, string])[] = [
 ];
 
 for (const [length, hex] of HEADERS)
-  test(`websocketHeader() gives the header of ${length} bytes`, () => {
-    assert.equal(websocketHeader(length).toString("hex"), hex);
+  test(`writeWebsocketHeader() writes the header of ${length} bytes`, () => {
+    const header = Buffer.alloc(websocketHeaderBytes(length));
+    writeWebsocketHeader(header, length);
+    assert.equal(header.toString("hex"), hex);
   });

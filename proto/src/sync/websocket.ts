@@ -1,16 +1,7 @@
 /** FIN and opcode 2, binary (RFC 6455 section 5.2). */
 const FIN_BINARY = 0x82;
 
-/**
- * The header of an unmasked, unfragmented binary message of `length` bytes: 2, 4 or 10 bytes (RFC 6455 section 5.2).
- * Only servers send unmasked ones.
- */
-export function websocketHeader(length: number): Buffer {
-  const header = Buffer.alloc(websocketHeaderBytes(length));
-  writeWebsocketHeader(header, length);
-  return header;
-}
-
+/** The header size of an unmasked, unfragmented binary message with `length` bytes (RFC 6455 section 5.2). */
 export function websocketHeaderBytes(length: number): 2 | 4 | 10 {
   return length < 126 ? 2 : length < 65_536 ? 4 : 10;
 }

@@ -16,7 +16,7 @@ export interface SyncServerSettings {
   readonly maxFallBehindMs: number;
   /** After its snapshot a client may be further behind for this long. Default 300,000. */
   readonly newClientGraceMs: number;
-  /** A client is disconnected if its unsent breadcrumbs retain more memory than this. Default 64 MiB. */
+  /** A client is disconnected if its unsent breadcrumbs retain more memory than this. Default 128 MiB. */
   readonly maxBacklogBytes: number;
   /** A client that holds something waits so long for a server that is not in sync yet. Default 10,000. */
   readonly inSyncWaitMs: number;
@@ -37,7 +37,7 @@ export const DEFAULT_SERVER_SETTINGS: SyncServerSettings = {
   pongTimeoutMs: 60_000,
   maxFallBehindMs: 300_000,
   newClientGraceMs: 300_000,
-  maxBacklogBytes: 64 * 1024 * 1024,
+  maxBacklogBytes: 128 * 1024 * 1024,
   inSyncWaitMs: 10_000,
   staleAfterMs: 120_000,
   shutdownTimeoutMs: 300_000,
