@@ -45,7 +45,7 @@ class World {
       encodeFrame: frameMessage,
       yieldTurn: settle,
       reuseBytes: 0,
-      retainBytes: 6000,
+      retainBytes: 5000,
     });
     this.server = this.#serve({});
   }
