@@ -68,24 +68,21 @@ export {
   encodeMessage,
   frameMessage,
 } from "./sync/codec.ts";
-export { PROTO_ERROR_CODES, ProtoError, type ProtoErrorCode } from "./sync/errors.ts";
+export { ProtoError } from "./sync/errors.ts";
 export { checkIdentity, identityOf, type IdentityRule, type PeerIdentity } from "./sync/identity.ts";
-export { CLIENT_MESSAGE_LIMITS, type DecodeLimits, SERVER_MESSAGE_LIMITS } from "./sync/limits.ts";
+export { CLIENT_MESSAGE_LIMITS, SERVER_MESSAGE_LIMITS } from "./sync/limits.ts";
 export { problemText, type ProtectionReport, protectionReport } from "./sync/protection-report.ts";
 export {
   type Ack,
   type ClientMessage,
   type Delta,
   type Goodbye,
-  GOODBYE_CODES,
   type GoodbyeCode,
   type Hello,
   type KV,
   type Ping,
-  type Pong,
   PROTOCOL_VERSION,
   type Reject,
-  REJECT_CODES,
   type RejectCode,
   type ServerMessage,
   type SnapshotChunk,
@@ -96,7 +93,6 @@ export {
   SYNC_SUBPROTOCOL,
   SYNCER_TYPES,
   type SyncerType,
-  type SyncMessage,
   type Welcome,
 } from "./sync/message.ts";
 export { revisionNumber } from "./sync/revision.ts";

@@ -1,12 +1,7 @@
 export { createSyncClient } from "./client.ts";
-export { SYNC_CLIENT_ERROR_CODES, SyncClientError, type SyncClientErrorCode } from "./errors.ts";
 export type {
-  HeldState,
   SyncClient,
-  SyncClientCallbacks,
-  SyncClientCounts,
   SyncClientOptions,
-  SyncClientPhase,
   SyncClientState,
 } from "./options.ts";
 export { formatServerAddress, parseServerAddress, type ServerAddress } from "./server-address.ts";
@@ -18,6 +13,6 @@ export {
   serviceServers,
 } from "./discovery/service-servers.ts";
 export type { ServerSource } from "./server-source.ts";
-export { chainOf, inspectFiles, type TLSFiles, type TLSFinding, type TLSSide } from "./tls/inspect-files.ts";
-export { identityFinding, type InspectOptions, inspectServer } from "./tls/inspect-server.ts";
+export { chainOf, inspectFiles, type TLSFiles, type TLSFinding } from "./tls/inspect-files.ts";
+export { identityFinding, inspectServer } from "./tls/inspect-server.ts";
 export { tlsOptions } from "./tls-check.ts";

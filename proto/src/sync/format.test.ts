@@ -1,14 +1,17 @@
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
+import { parseKey, V1_VALUE_SCHEMAS } from "@bulrush/model";
 import { PROTO_ERROR_CODES } from "./errors.ts";
 import type { FieldType } from "./field.ts";
+import { PROTOCOL_VERSION } from "./message.ts";
 import { MESSAGE_TABLES } from "./tables.ts";
 
+const VERSION_DIRECTORY = new URL(`../../testdata/versions/${PROTOCOL_VERSION}/`, import.meta.url);
 const README = readFileSync(new URL("../../README.md", import.meta.url), "utf8");
 
 /** Describes the message tables with one line per message and field. */
-function describeSchema(): string {
+function describeMessages(): string {
   return Object.values(MESSAGE_TABLES)
     .sort((a, b) => a.id - b.id)
     .flatMap((table) => [
@@ -20,7 +23,7 @@ function describeSchema(): string {
     .join("\n");
 }
 
-/** The tables of the README's section on messages, in the words of `describeSchema`. */
+/** The tables of the README's section on messages, in the words of `describeMessages`. */
 function readmeSchema(): string {
   const section = /\n## Messages\n([\s\S]*?)\n## /.exec(README)?.[1] ?? "";
   const lines: string[] = [];
@@ -40,12 +43,55 @@ function readmeTable(section: string): [string, string][] {
     .filter(([first]) => !/^(-+|Code|Version)$/.test(first) && !first.startsWith("-"));
 }
 
+/** The structural properties of a Valibot schema or action. Messages and format checks are not part of the protocol. */
+interface Shape {
+  readonly type: string;
+  readonly wrapped?: Shape;
+  readonly entries?: Readonly<Record<string, Shape>>;
+  readonly item?: Shape;
+  readonly value?: Shape;
+  readonly options?: readonly unknown[];
+  readonly pipe?: readonly Shape[];
+  readonly openApi?: { readonly enum?: readonly unknown[] };
+}
+
+function enumValues({ options, openApi, pipe = [] }: Shape): readonly unknown[] {
+  return options ?? openApi?.enum ?? pipe.flatMap(enumValues);
+}
+
+/** Describes a value with one line per field, such as `Policy.inbound_rules[].src_selector: nullish string`. */
+function describeValue(path: string, shape: Shape, modifiers = ""): string[] {
+  const { type, wrapped, entries = {}, item = shape.value } = shape;
+  if (wrapped !== undefined) return describeValue(path, wrapped, `${modifiers}${type} `);
+  if (type === "union") return (shape.options as Shape[]).flatMap((option) => describeValue(path, option, modifiers));
+  const values = enumValues(shape).map((value) => JSON.stringify(value));
+  return [
+    [`${path}: ${modifiers}${type}`, ...values.sort()].join(" "),
+    ...Object.entries(entries).flatMap(([name, field]) => describeValue(`${path}.${name}`, field)),
+    ...(item === undefined ? [] : describeValue(`${path}[]`, item)),
+  ];
+}
+
+test("messages and values have the shapes pinned for this protocol version", () => {
+  const values = Object.entries(V1_VALUE_SCHEMAS).flatMap(([type, schema]) => describeValue(type, schema));
+  const format = `${describeMessages()}\n\n${values.sort().join("\n")}\n`;
+  const file = new URL("format.txt", VERSION_DIRECTORY);
+  if (process.env["BULRUSH_REWRITE"] === "1" && !existsSync(file)) writeFileSync(file, format);
+  assert.equal(format, readFileSync(file, "utf8"), 'The wire format changed. See "Versions" in proto/README.md.');
+});
+
+test("the recording of this protocol version contains every type of value", () => {
+  const batches = JSON.parse(readFileSync(new URL("updates.json", VERSION_DIRECTORY), "utf8")) as object[];
+  const types = batches.flatMap((batch) => Object.keys(batch)).map((path) => parseKey(path)?.type);
+  assert.deepEqual(new Set(types), new Set(Object.keys(V1_VALUE_SCHEMAS)));
+});
+
 test("message numbers are unique", () => {
   const ids = Object.values(MESSAGE_TABLES).map(({ id }) => id);
   assert.equal(new Set(ids).size, ids.length);
 });
 
 test("the README's tables are the code's", () => {
-  assert.equal(readmeSchema(), describeSchema());
+  assert.equal(readmeSchema(), describeMessages());
   assert.deepEqual(readmeTable("Errors"), Object.entries(PROTO_ERROR_CODES));
 });

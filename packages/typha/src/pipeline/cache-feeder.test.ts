@@ -22,6 +22,7 @@ function feeder(maxBatch: number = 100): {
     encodeFrame: encodeText,
     yieldTurn: () => Promise.resolve(),
   });
+  const start = cache.head;
   const counted = {
     clock,
     cache,
@@ -37,7 +38,7 @@ function feeder(maxBatch: number = 100): {
     }),
     frames: (): string[] => {
       const list: string[] = [];
-      for (let crumb = cache.at(0)?.next; crumb !== undefined; crumb = crumb.next)
+      for (let crumb = start.next; crumb !== undefined; crumb = crumb.next)
         list.push(crumb.frame.toString().trim() + (crumb.status === "in-sync" ? " (in-sync)" : ""));
       return list;
     },
