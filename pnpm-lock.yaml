@@ -113,9 +113,6 @@ importers:
       '@bulrush/proto':
         specifier: workspace:*
         version: link:../proto
-      '@bulrush/service':
-        specifier: workspace:*
-        version: link:../packages/service
       '@bulrush/sync-client':
         specifier: workspace:*
         version: link:../packages/sync-client

@@ -3,12 +3,12 @@ import { spawnSync } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { skipWithoutNamespaces, tempDirectory } from "@bulrush/testkit";
 
 const IMPORTS = `
 import { spawn, spawnSync } from "node:child_process";
 import { test } from "node:test";
 import { kernelTests } from "${import.meta.resolve("../packages/testkit/src/namespaces.ts")}";
-import { skipWithoutNamespaces, tempDirectory } from "@bulrush/testkit";
 `;
 
 /** Runs the test runner in a workspace whose only test file contains `source`. */

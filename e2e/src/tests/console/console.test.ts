@@ -80,7 +80,7 @@ test("what if: the limit is the one that the server works out", { skip }, async 
   await page.waitForFunction("/Limit would be\\s+804/.test(document.body.innerText)");
   await page.evaluate("document.querySelector('[name=nodes]').select()");
   await page.keyboard.sendCharacter("1000x");
-  await page.waitForFunction("document.body.innerText.includes('nodes is not')");
+  await page.waitForFunction("document.body.innerText.includes('nodes: must be an integer')");
 });
 
 test("policies stand in the order of evaluation, with what they apply to", { skip }, async () => {

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { systemClock } from "@bulrush/base";
 import { sliceFeed, serviceServers } from "@bulrush/sync-client";
-import { tempDirectory, testRandom } from "@bulrush/testkit";
+import { tempDirectory, testRandom, waitFor } from "@bulrush/testkit";
 import { skipWithoutKube } from "../../harness/kube/binaries.ts";
 import type { KubeObject } from "../../harness/kube/kube-admin.ts";
 import { KubeServer } from "../../harness/kube/kube-server.ts";
@@ -61,27 +61,20 @@ test("an agent finds Typha by its Service on a real API server, and hears of eve
     await admin.create(slice("a", "calico-typha", ["10.0.0.1"]));
     await admin.create(slice("other", "other", ["10.0.0.99"]));
     const hosts = async (): Promise<string[]> => (await servers.list()).map(({ host }) => host).sort();
-    const until = async (what: readonly string[]): Promise<void> => {
-      for (const endMs = performance.now() + 60_000; (await hosts()).join() !== what.join(); ) {
-        assert.ok(performance.now() < endMs, `${(await hosts()).join()} and not ${what.join()}`);
-        await new Promise((resolve) => setTimeout(resolve, 20));
-      }
-    };
-    // The role may take a moment to be in force.
-    while ((await hosts().catch(() => [])).length === 0) await new Promise((resolve) => setTimeout(resolve, 20));
-    await until(["10.0.0.1"]);
+    const discovers = (expected: readonly string[]) => waitFor(async () => assert.deepEqual(await hosts(), expected));
+    await discovers(["10.0.0.1"]);
     assert.deepEqual(await servers.list(), [{ host: "10.0.0.1", port: 5473, nodeName: "n-10.0.0.1" }]);
     await admin.create(slice("b", "calico-typha", ["10.0.0.2", "10.0.0.3"]));
-    await until(["10.0.0.1", "10.0.0.2", "10.0.0.3"]);
+    await discovers(["10.0.0.1", "10.0.0.2", "10.0.0.3"]);
     await admin.replace(slice("b", "calico-typha", ["10.0.0.3"]));
-    await until(["10.0.0.1", "10.0.0.3"]);
+    await discovers(["10.0.0.1", "10.0.0.3"]);
     await admin.replace(slice("b", "calico-typha", ["10.0.0.3"], false));
-    await until(["10.0.0.1"]);
+    await discovers(["10.0.0.1"]);
     await kube.apiserver.kill();
     assert.deepEqual(await hosts(), ["10.0.0.1"], "an API server that is away takes no Typha away");
     await kube.restart();
     await admin.delete(slice("a", "calico-typha", []));
-    await until([]);
+    await discovers([]);
   } finally {
     servers.close();
   }

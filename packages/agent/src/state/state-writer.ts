@@ -1,7 +1,6 @@
-import assert from "node:assert/strict";
 import { type FileHandle, mkdir, open, rename, unlink } from "node:fs/promises";
 import { join } from "node:path";
-import type { Clock } from "@bulrush/base";
+import { assert, type Clock } from "@bulrush/base";
 import type { Update } from "@bulrush/model";
 import { AgentError } from "../errors.ts";
 import { bytesOf, writeRecords } from "./record.ts";
