@@ -8,34 +8,21 @@ export {
   type Issue,
   warningAt,
 } from "./issue.ts";
-export { formatValue, plainValue, valueFromPlain } from "./v1/json.ts";
+export { plainValue, valueFromPlain } from "./v1/json.ts";
 export type {
   BlockAffinityKey,
-  BlockKey,
-  GlobalConfigKey,
-  HostConfigKey,
-  HostEndpointKey,
-  IPPoolKey,
   Key,
   KeyType,
-  NetworkSetKey,
   PolicyKey,
   PolicyKind,
-  ProfileLabelsKey,
-  ProfileRulesKey,
-  ReadyFlagKey,
   ResourceKey,
   ResourceKind,
-  TierKey,
-  WireguardKey,
   WorkloadEndpointKey,
 } from "./v1/key.ts";
 export { namespaceTerm } from "./v1/namespace-term.ts";
 export { isWireguardKey, parseAsNumber } from "./v1/node-facts.ts";
-export { formatKey, parseKey, POLICY_KINDS, RESOURCE_PLURALS } from "./v1/path.ts";
+export { formatKey, parseKey, POLICY_KINDS } from "./v1/path.ts";
 export {
-  hasPorts,
-  isNumericPort,
   parsePort,
   parseProtocol,
   type Port,
@@ -43,7 +30,7 @@ export {
   PROTOCOL_NUMBERS,
   protocolNumber,
 } from "./v1/protocol.ts";
-export { type ReadKV, readKV } from "./v1/read-kv.ts";
+export { readKV } from "./v1/read-kv.ts";
 export type { HTTPMatch, LabelMap, Rule } from "./v1/rule.ts";
 export { sameValue } from "./v1/same-value.ts";
 export { SYNCER_TYPES, type SyncerType } from "./v1/syncer-type.ts";
@@ -62,7 +49,6 @@ export {
   type ProfileRules,
   type QoSControls,
   type Tier,
-  V1_VALUE_SCHEMAS,
   type Value,
   type ValueOf,
   type Wireguard,
@@ -89,28 +75,21 @@ export type {
   WorkloadEndpointSpec,
 } from "./v3/endpoint.ts";
 export type { IPPoolSpec } from "./v3/ipam.ts";
-export { isObject, isPresent, type JsonObject } from "./v3/json-object.ts";
+export { isObject, type JsonObject } from "./v3/json-object.ts";
 export {
   CALICO_CRD_V1,
   CALICO_V3,
   DATASTORE_KINDS,
   type DatastoreKind,
-  isLikelyOurs,
   KIND_BY_KEY,
   kindFacts,
   type KindFacts,
   KINDS,
 } from "./v3/kind.ts";
 export type {
-  Container,
   EndpointSliceResource,
   KubernetesNodeResource,
-  KubernetesNodeSpec,
-  KubernetesNodeStatus,
   PodResource,
-  PodSpec,
-  PodStatus,
-  ServicePort,
   ServiceResource,
 } from "./v3/kubernetes-core.ts";
 export type {
@@ -130,17 +109,14 @@ export type {
   GlobalNetworkPolicyResource,
   GlobalNetworkPolicySpec,
   NetworkPolicyResource,
-  NetworkPolicySpec,
   NetworkSetSpec,
-  PolicyType,
   ProfileResource,
   ProfileSpec,
-  StagedAction,
   StagedFields,
   TierSpec,
 } from "./v3/policy.ts";
 export type { Resource, ResourceMetadata, ResourceOf, StringMap } from "./v3/resource.ts";
-export type { EntityRule, RuleSpec, ServiceAccountMatch } from "./v3/rule.ts";
+export type { EntityRule, RuleSpec } from "./v3/rule.ts";
 export { MAX_RESOURCE_NESTING, plainDataIssue } from "./validation/plain-data.ts";
 export { validateEnvelope, validateResource } from "./validation/validate-resource.ts";
 export { validateV1 } from "./validation/validate-v1.ts";

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
-import { formatKey, formatValue, type Key, type Update, type WorkloadEndpoint } from "@bulrush/model";
+import { formatKey, type Key, type Update, type WorkloadEndpoint } from "@bulrush/model";
+import { formatValue } from "@bulrush/model/testing";
 
 /** FNV-1a of 64 bits, then mixed: as the reference's workload makes its names. */
 function hash(text: string): bigint {

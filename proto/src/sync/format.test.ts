@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
-import { parseKey, V1_VALUE_SCHEMAS } from "@bulrush/model";
+import { parseKey } from "@bulrush/model";
+import { V1_VALUE_SCHEMAS } from "@bulrush/model/testing";
 import { PROTO_ERROR_CODES } from "./errors.ts";
 import type { FieldType } from "./field.ts";
 import { PROTOCOL_VERSION } from "./message.ts";

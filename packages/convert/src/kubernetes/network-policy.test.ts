@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { NetworkPolicyResource, NetworkPolicySpec, RuleSpec } from "@bulrush/model";
+import type { NetworkPolicyResource, RuleSpec } from "@bulrush/model";
+import type { NetworkPolicySpec } from "@bulrush/model/testing";
 import { fieldsOf, toV3 } from "../testing/harness.ts";
 import { namespaceSelectorText, podSelectorText } from "./label-selector.ts";
 import { type KubernetesPort, mergePorts } from "./expand-rule.ts";

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { PodResource, PodSpec, PodStatus, WorkloadEndpointResource, WorkloadEndpointSpec } from "@bulrush/model";
+import type { PodResource, WorkloadEndpointResource, WorkloadEndpointSpec } from "@bulrush/model";
+import type { PodSpec, PodStatus } from "@bulrush/model/testing";
 import { convertResources } from "../store/convert-resources.ts";
 import { toV3 } from "../testing/harness.ts";
 import { convertPod, isFinishedPod, isVisiblePod } from "./pod.ts";

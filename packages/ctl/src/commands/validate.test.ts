@@ -80,7 +80,7 @@ test("validate says once that a policy has a bad label, at the label's line", as
   assert.deepEqual([code, out], [1, "1 resource, 1 bad\n"]);
   assert.match(
     err,
-    /^error: -:6: NetworkPolicy default\/p: metadata\.labels\.prod: Expected a string, found true; quote it$/m,
+    /^error: -:6: NetworkPolicy default\/p: metadata\.labels\.prod: Expected a quoted string, found true$/m,
   );
 });
 
@@ -135,6 +135,6 @@ test("validate says which field is meant by a misspelt one", async () => {
     "apiVersion: projectcalico.org/v3\nkind: NetworkPolicy\nmetadata: {name: p, namespace: shop}\nspec: {selctor: a == 'b', somethingElse: 1}\n";
   const { code, err } = await runCli(["validate", "-f", "-"], manifest);
   assert.equal(code, 1);
-  assert.match(err, /spec\.selctor: Unknown field; is "selector" meant\?; the fields here are tier, /);
-  assert.match(err, /spec\.somethingElse: Unknown field; the fields here are tier, /);
+  assert.match(err, /spec\.selctor: Unknown field; did you mean "selector"\?/);
+  assert.match(err, /spec\.somethingElse: Unknown field; expected one of tier, /);
 });

@@ -11,7 +11,7 @@ import {
 } from "@bulrush/model";
 import { readCrd } from "./crd-codec.ts";
 import { itemsOf } from "./list-items.ts";
-import { withoutBadLabels } from "./structure.ts";
+import { withoutBadLabels } from "./invalid-labels.ts";
 
 /** What a file holds. With an error among the problems, `resources` are the ones that could be read. */
 export interface ParsedManifest {

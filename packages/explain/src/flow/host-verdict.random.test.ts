@@ -8,12 +8,12 @@ import { parseAddress } from "@bulrush/ip";
 import {
   formatKey,
   type HostEndpoint,
-  type HostEndpointKey,
   type Policy,
   PROTOCOL_NUMBERS,
   type WorkloadEndpoint,
   type WorkloadEndpointKey,
 } from "@bulrush/model";
+import type { HostEndpointKey } from "@bulrush/model/testing";
 import type { WorkloadEndpointID } from "@bulrush/proto";
 import { Choices } from "@bulrush/testkit";
 import { explainFlow } from "./explain-flow.ts";

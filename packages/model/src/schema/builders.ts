@@ -244,9 +244,8 @@ function knownFields(fields: Fields): Check<unknown> {
     for (const name of Object.keys(dataset.value)) {
       if (known.has(name) || dataset.value[name] === undefined) continue;
       const nearest = nearestName(name, known);
-      addIssue(
-        issueInfo(nearest === undefined ? "Unknown field" : `Unknown field; did you mean "${nearest}"?`, [name]),
-      );
+      const hint = nearest === undefined ? `expected one of ${[...known].join(", ")}` : `did you mean "${nearest}"?`;
+      addIssue(issueInfo(`Unknown field; ${hint}`, [name]));
       if (dataset.value[name] === null) Object.assign(dataset.issues?.at(-1) ?? {}, { marks: ENFORCEABLE });
     }
   });

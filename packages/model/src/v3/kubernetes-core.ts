@@ -41,7 +41,6 @@ const container = object({
     }),
   ),
 });
-export type Container = Infer<typeof container>;
 
 export const podSpec = object({
   nodeName: string(),
@@ -73,8 +72,8 @@ const nodeAddress = object(
 
 export const kubernetesNodeSpec = object({ podCIDR: string(orEmpty(net)), podCIDRs: list(string(net)) });
 export const kubernetesNodeStatus = object({ addresses: list(nodeAddress) });
-export type KubernetesNodeSpec = Infer<typeof kubernetesNodeSpec>;
-export type KubernetesNodeStatus = Infer<typeof kubernetesNodeStatus>;
+type KubernetesNodeSpec = Infer<typeof kubernetesNodeSpec>;
+type KubernetesNodeStatus = Infer<typeof kubernetesNodeStatus>;
 export type KubernetesNodeResource = ResourceOf<KubernetesNodeSpec, KubernetesNodeStatus>;
 
 /** RFC 1035. */
@@ -91,7 +90,6 @@ const servicePort = object({
   targetPort: intOrString(),
   nodePort: integer(0, 65_535),
 });
-export type ServicePort = Infer<typeof servicePort>;
 
 /** "None" marks a headless Service. */
 const serviceAddresses = list(

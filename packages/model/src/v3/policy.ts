@@ -56,7 +56,6 @@ export const globalPolicyName = policyName();
 export const namespacedPolicyName = policyName(`(?:knp|ossg)\\.default\\.${SUBDOMAIN}|`);
 
 const policyType = keyword("Ingress", "Egress");
-export type PolicyType = Infer<typeof policyType>;
 
 const sharedFields = {
   tier: describe(
@@ -117,7 +116,7 @@ const hostFlagChecks: Check<GlobalNetworkPolicySpec>[] = [
 
 /** The effect of enforcing a staged policy. Default: Set. */
 export const stagedAction = oneOf("Set", "Delete", "Learn", "Ignore", "");
-export type StagedAction = Infer<typeof stagedAction>;
+type StagedAction = Infer<typeof stagedAction>;
 export type StagedFields = { readonly stagedAction?: StagedAction };
 
 /** Defaulting fills these in, so they may accompany `stagedAction: Delete`. */

@@ -65,7 +65,6 @@ const excludedNet = refine(
 );
 
 const serviceAccountMatch = strictObject({ names: list(string(safeName, enforceable(dnsSubdomain))), selector });
-export type ServiceAccountMatch = Infer<typeof serviceAccountMatch>;
 
 const entityRule = strictObject(
   {

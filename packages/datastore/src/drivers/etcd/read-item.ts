@@ -16,7 +16,7 @@ import {
 } from "@bulrush/model";
 import type { Item } from "../../api/driver.ts";
 import { hasNameOfUser, METADATA_ANNOTATION, nameOfUser } from "../../api/name-of-user.ts";
-import { withoutBadLabels } from "../../manifest/structure.ts";
+import { withoutBadLabels } from "../../manifest/invalid-labels.ts";
 import type { KeyValue } from "./client/messages.ts";
 import { isIpamKind, readIpamSpec } from "./ipam-spec.ts";
 import { placeOf, type Place } from "./key-layout.ts";
