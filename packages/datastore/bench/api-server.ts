@@ -9,6 +9,8 @@ import { type Collection, collectionsOf, endOfListText, eventsText, pageText } f
  * node api-server.ts PODS POLICIES: an API server with a cluster of this size, for one process that lists it. Prints
  * its port; on each line of standard input, what it has sent since the line before:
  * {"bytes":{"<path>":<bytes of all answers>},"full":{"<path>":<bytes of the list in one answer>}}.
+ *
+ * It serves only JSON, which is the slower path: a real API server sends Pods as protobuf.
  */
 
 const EVENTS_A_WRITE = 50;

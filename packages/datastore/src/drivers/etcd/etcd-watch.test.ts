@@ -4,7 +4,7 @@ import type { DatastoreKind } from "@bulrush/model";
 import { ManualClock } from "@bulrush/testkit";
 import type { ListPage, WatchEvent } from "../../api/driver.ts";
 import { datastoreCodeOf } from "../../api/errors.ts";
-import { ALL_WATCHES, type Event, EVENT_DELETE, EVENT_PUT } from "./client/messages.ts";
+import { ALL_WATCHES, type Event, EVENT_DELETE } from "./client/messages.ts";
 import { EtcdDriver } from "./etcd-driver.ts";
 import { parseRevision } from "./revision.ts";
 import { CLUSTER_ID, header, ScriptedEtcd, type ScriptedWatch, type Script } from "./testing/scripted-etcd.ts";
@@ -52,7 +52,7 @@ async function openWatch(
 function put(name: string, mod_revision: number, create_revision: number = mod_revision): Event {
   const value = JSON.stringify({ kind: "Tier", apiVersion: "projectcalico.org/v3", metadata: { name }, spec: {} });
   const key = Buffer.from(`/calico/resources/v3/projectcalico.org/tiers/${name}`);
-  return { type: EVENT_PUT, kv: { key, value: Buffer.from(value), mod_revision, create_revision } };
+  return { type: 0, kv: { key, value: Buffer.from(value), mod_revision, create_revision } };
 }
 
 function gone(name: string, mod_revision: number): Event {

@@ -95,8 +95,7 @@ export interface WatchRequest {
   readonly progress_request?: object;
 }
 
-/** mvccpb.Event.EventType. */
-export const EVENT_PUT = 0;
+/** mvccpb.Event.EventType. The only other value is 0, PUT. */
 export const EVENT_DELETE = 1;
 
 export interface Event {
