@@ -22,7 +22,10 @@ function pod(name: string, spec: object, metadata: object = {}): KubeObject {
   };
 }
 
-const PORTS = [{ name: "dns", containerPort: 53, hostPort: 5353, protocol: "UDP" }, { containerPort: 80 }];
+const PORTS = [
+  { name: "dns", containerPort: 53, hostPort: 5353, hostIP: "192.0.2.1", protocol: "UDP" },
+  { containerPort: 80 },
+];
 const FULL = pod(
   "full",
   {

@@ -42,7 +42,13 @@ const { root } = protobuf.parse(
     repeated Container initContainers = 20;
   }
   message Container { string name = 1; repeated ContainerPort ports = 6; }
-  message ContainerPort { string name = 1; int32 hostPort = 2; int32 containerPort = 3; string protocol = 4; }
+  message ContainerPort {
+    string name = 1;
+    int32 hostPort = 2;
+    int32 containerPort = 3;
+    string protocol = 4;
+    string hostIP = 5;
+  }
   message PodStatus { string phase = 1; string podIP = 6; repeated PodIP podIPs = 12; }
   message PodIP { string ip = 1; }`,
   { keepCase: true },
