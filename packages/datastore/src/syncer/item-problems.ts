@@ -11,7 +11,7 @@ const MAX_ITEMS = 1000;
 
 interface Entry {
   readonly problems: readonly Problem[];
-  /** One of the problems is blocking. Those come first. */
+  /** The item cannot be used as written. Blocking problems come first. */
   readonly isError: boolean;
   readonly sinceMs: number;
   generation: number;
@@ -57,7 +57,10 @@ export class ItemProblems {
       known.generation = this.#generation;
       if (JSON.stringify(known.problems) === JSON.stringify(problems)) return;
     }
-    const isError = issues.some(isBlocking);
+    // An invalid setting does not block its resource, but agents cannot use it either.
+    const isError = issues.some(
+      item.kind === "FelixConfiguration" ? ({ severity }) => severity === "error" : isBlocking,
+    );
     for (const problem of problems)
       this.#logger?.[isError ? "error" : "warn"]("Invalid resource in the datastore", {
         problem: formatProblem(problem),
