@@ -6,9 +6,9 @@ import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { FELIX_TABLE } from "@bulrush/config";
 import { DATASTORE_ERROR_CODES } from "@bulrush/datastore/testing";
-import { TYPHA_TABLE } from "@bulrush/typha";
-import { SCENARIOS } from "../scenarios/registry.ts";
+import { TYPHA_TABLE } from "@bulrush/typha/testing";
 import { REPOSITORY } from "../harness/paths.ts";
+import { SCENARIOS } from "../scenarios/registry.ts";
 
 const PAGES = [
   ...globSync("docs/*.md", { cwd: REPOSITORY }),

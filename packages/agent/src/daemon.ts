@@ -1,5 +1,6 @@
 import { systemClock } from "@bulrush/base";
 import { collectGarbage, growHeapBy } from "@bulrush/base/heap";
+import type { FelixConfig } from "@bulrush/config";
 import {
   type InspectableDataplane,
   readTrackedFlows,
@@ -9,6 +10,7 @@ import {
 import { openNftConnection } from "@bulrush/nftables";
 import {
   createLogger,
+  createMetrics,
   createShutdown,
   HealthAggregator,
   liveLog,
@@ -21,7 +23,6 @@ import {
   switchableLogger,
   waitForSlowAddresses,
 } from "@bulrush/service";
-import type { FelixConfig } from "@bulrush/config";
 import { serveAdminSocket } from "./admin/admin-socket.ts";
 import { FlowRing } from "./admin/flow-ring.ts";
 import { Agent, type AgentListener } from "./agent.ts";
@@ -31,9 +32,9 @@ import { type ProcessOptions, readLocalSettings } from "./config/local-settings.
 import { createControllers } from "./controllers.ts";
 import { collectAfterStart } from "./heap/collect-after-start.ts";
 import { registerRuleMetrics } from "./report/rule-metrics.ts";
+import { registerWireguardMetrics } from "./report/wireguard-metrics.ts";
 import { chooseSource } from "./source/choose-source.ts";
 import { StateStore } from "./state/state-store.ts";
-import { registerWireguardMetrics } from "./report/wireguard-metrics.ts";
 
 const PROGRAM = "bulrush-agent";
 const STOP_TIMEOUT_MS = 10_000;
@@ -101,10 +102,10 @@ export async function runDaemon(options: ProcessOptions): Promise<number> {
   );
   logger.info("Starting", { hostname: config.FelixHostname, settings: explicit });
 
-  const started = startMetrics(config, { clock, logger });
+  const metrics = createMetrics();
+  const started = startMetrics(config, { metrics, clock, logger });
   shutdown.onStop("metrics server", () => started.close());
-  shutdown.onStop("rule counters", registerRuleMetrics(started.metrics, logger));
-  const { metrics } = started;
+  shutdown.onStop("rule counters", registerRuleMetrics(metrics, logger));
   registerWireguardMetrics({
     metrics,
     logger,

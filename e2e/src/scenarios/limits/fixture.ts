@@ -1,5 +1,4 @@
 import { startTestClient } from "@bulrush/sync-client/testing";
-import { startTestTypha } from "@bulrush/typha/testing";
 import pMap from "p-map";
 import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
@@ -15,7 +14,7 @@ import { CALICO_V3 } from "@bulrush/model";
 import type { StatusView } from "@bulrush/proto/admin";
 import type { ServerAddress, SyncClient } from "@bulrush/sync-client";
 import { ManualClock, waitFor } from "@bulrush/testkit";
-import type { Typha } from "@bulrush/typha";
+import { startTestTypha, type Typha } from "@bulrush/typha/testing";
 import type { KubeObject } from "../../harness/kube/kube-admin.ts";
 import { KubeServer } from "../../harness/kube/kube-server.ts";
 import { FABRIC_ADDRESS } from "../../harness/lab/network.ts";

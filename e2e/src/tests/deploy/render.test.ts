@@ -5,7 +5,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, test } from "node:test";
 import { FELIX_TABLE, loadConfig } from "@bulrush/config";
-import { TYPHA_TABLE } from "@bulrush/typha";
+import { TYPHA_TABLE } from "@bulrush/typha/testing";
 import type { V1PolicyRule } from "@kubernetes/client-node";
 import { execa } from "execa";
 import { parse } from "yaml";

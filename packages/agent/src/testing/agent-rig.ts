@@ -7,7 +7,7 @@ import type {
 } from "@bulrush/dataplane";
 import { formatKey, type Key, type Update, type Value } from "@bulrush/model";
 import type { ToDataplane } from "@bulrush/proto";
-import { createMetrics, HealthAggregator, type Metrics, type ShutdownReason } from "@bulrush/service";
+import { createMetrics, HealthAggregator, type Metrics } from "@bulrush/service";
 import { ManualClock, recordingLogger, type RecordingLogger } from "@bulrush/testkit";
 import { Agent, type AgentOptions } from "../agent.ts";
 import { EffectiveSettings } from "../config/effective-settings.ts";
@@ -101,7 +101,7 @@ export interface AgentRig {
   /** What the agent's source calls. */
   readonly source: SourceCallbacks;
   readonly acks: number[];
-  readonly requests: ShutdownReason[];
+  readonly requests: { reason: string; exitCode: number }[];
   /** What the source says of itself. */
   report: { connected: boolean; detail: string };
   sourceStopped: boolean;
@@ -141,7 +141,7 @@ export function agentRig(
   const metrics = createMetrics();
   const logger = recordingLogger();
   const dataplane = new FakeDataplane();
-  const requests: ShutdownReason[] = [];
+  const requests: { reason: string; exitCode: number }[] = [];
   const acks: number[] = [];
   const controller = new AbortController();
   let callbacks: SourceCallbacks | undefined;

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { ManualClock, recordingLogger, waitFor } from "@bulrush/testkit";
+import { createMetrics } from "./prometheus.ts";
 import { type MetricsSettings, startMetrics } from "./start-metrics.ts";
 
 const SETTINGS: MetricsSettings = {
@@ -17,10 +18,11 @@ const SETTINGS: MetricsSettings = {
 
 function start(t: TestContext) {
   const logger = recordingLogger();
-  const started = startMetrics(SETTINGS, { clock: new ManualClock(), logger });
+  const metrics = createMetrics();
+  const started = startMetrics(SETTINGS, { metrics, clock: new ManualClock(), logger });
   t.after(() => started.close());
   const firstRecord = () => waitFor(() => logger.records[0] ?? false);
-  return { ...started, firstRecord };
+  return { ...started, metrics, firstRecord };
 }
 
 test("startMetrics() serves the metric groups that the current settings enable", async (t) => {

@@ -6,7 +6,6 @@ import { serveHttp, type TcpAddress } from "../http/server.ts";
 import type { ClientAuthMode, HttpTlsOptions } from "../http/tls.ts";
 import type { Logger } from "../log/logger.ts";
 import type { Metrics } from "./metrics.ts";
-import { createMetrics } from "./prometheus.ts";
 
 /** What the settings of a process say of its metrics. */
 export interface MetricsSettings {
@@ -21,28 +20,26 @@ export interface MetricsSettings {
   readonly PrometheusProcessMetricsEnabled: boolean;
 }
 
-/** The registry of a process, and its server where the settings ask for one. The caller closes it. */
+/** A metrics server that follows its settings. The caller must close it. */
 interface StartedMetrics {
-  /** Where the parts of the process register theirs. */
-  readonly metrics: Metrics;
   /** Takes up other settings. */
-  update(settings: MetricsSettings): void;
+  readonly update: (settings: MetricsSettings) => void;
   /** Ends the server, if the settings ask for one. */
   close(): Promise<void>;
 }
 
 interface MetricsDependencies {
+  readonly metrics: Metrics;
   readonly router?: Router;
   readonly clock: Clock;
   readonly logger: Logger;
 }
 
-/** Creates the registry of a process and, while the settings enable it, serves it at `/metrics`. */
+/** Serves `metrics` and the process metrics at `/metrics` while the settings enable it. */
 export function startMetrics(
   initial: MetricsSettings,
-  { router = simpleRouter, clock, logger }: MetricsDependencies,
+  { metrics, router = simpleRouter, clock, logger }: MetricsDependencies,
 ): StartedMetrics {
-  const metrics = createMetrics();
   const runtime = createRuntimeRegistry();
   let settings = initial;
 
@@ -71,7 +68,7 @@ export function startMetrics(
   }
 
   update(initial);
-  return { metrics, update, close: () => server.close() };
+  return { update, close: () => server.close() };
 }
 
 /** The standard `process_*` and `nodejs_*` metrics. */

@@ -144,7 +144,7 @@ test("bulrush-typha lives with bad settings, says them in its readiness, and goe
   const problem = await daemon.logged("Bad settings, reading them again every second");
   assert.match(
     JSON.stringify(problem),
-    /TLS needs all of its settings; missing: ServerKeyFile, ServerCertFile, CAFile/,
+    /TLS needs all of its settings or none; missing: ServerKeyFile, ServerCertFile, CAFile/,
   );
   const healthPort = await daemon.port("health");
   const { code, text } = await fetchText(healthPort, "/readiness");

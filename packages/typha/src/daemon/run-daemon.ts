@@ -4,8 +4,11 @@ import { systemClock } from "@bulrush/base";
 import { keepNurserySmall } from "@bulrush/base/heap";
 import { openDatastore, openDatastoreWriter } from "@bulrush/datastore";
 import {
+  createLogger,
+  createMetrics,
   createShutdown,
   HealthAggregator,
+  logLevelOf,
   openLog,
   serveHealth,
   settle,
@@ -18,7 +21,6 @@ import { createTypha } from "../create-typha.ts";
 import { fastifyRouter } from "../server/http-app.ts";
 import { VERSION } from "../version.ts";
 import { writeHeapProfileOnSignal } from "./heap-profile.ts";
-import { openEarlyLog, PROGRAM } from "./open-log.ts";
 import { datastoreConfig, readSettings, servicesConfig } from "./read-settings.ts";
 
 export interface DaemonOptions {
@@ -29,6 +31,7 @@ export interface DaemonOptions {
   readonly signals?: SignalSource;
 }
 
+const PROGRAM = "bulrush-typha";
 /** What stopping takes beside the goodbyes. */
 const STOP_EXTRA_MS = 10_000;
 
@@ -45,7 +48,8 @@ export async function runDaemon(options: DaemonOptions): Promise<number> {
   waitForSlowAddresses();
   const clock = systemClock({ keepAlive: true });
   const first = readSettings(options.env, options.configFile).loaded.values;
-  const early = openEarlyLog(first);
+  const earlyLevel = logLevelOf(first.EarlyLogSeverityScreen || first.LogSeverityScreen || "ERROR");
+  const early = createLogger({ program: PROGRAM, outputs: [{ to: "stdout", level: earlyLevel }] });
   const shutdown = createShutdown({
     logger: early,
     clock,
@@ -100,9 +104,9 @@ export async function runDaemon(options: DaemonOptions): Promise<number> {
   const { signals = process } = options;
   const forgetSignal = writeHeapProfileOnSignal({ path: config.DebugMemoryProfilePath, clock, logger, signals });
   shutdown.onStop("heap profile", forgetSignal);
-  const started = startMetrics(config, { router: fastifyRouter, clock, logger });
+  const metrics = createMetrics();
+  const started = startMetrics(config, { metrics, router: fastifyRouter, clock, logger });
   shutdown.onStop("metrics server", () => started.close());
-  const { metrics } = started;
   metrics.gaugeFrom(
     { name: "typha_logs_dropped", help: "Log lines dropped as an output was blocked" },
     () => logger.dropped,

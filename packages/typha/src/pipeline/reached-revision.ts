@@ -7,6 +7,7 @@ import {
   type WatchStream,
 } from "@bulrush/datastore";
 import { revisionNumber } from "@bulrush/proto";
+import type { Reached } from "../server/sync-server.ts";
 
 /** What was read is in the cache after this at the latest, and a watch that goes on has caught up. */
 const SETTLE_MS = 1000;
@@ -17,14 +18,6 @@ const SETTLE_MS = 1000;
 const CATCH_UP_MS = 10_000;
 /** What comes within this time counts as one. */
 const GRAIN_MS = 100;
-
-/** How far a source has read its datastore. */
-export interface Reached {
-  /** The highest revision that a list, an event or a bookmark named, of all kinds, and that is in the cache. */
-  readonly revision: number;
-  /** Every kind is being followed, and has caught up. One that has not may lack what the others are past. */
-  readonly isWhole: boolean;
-}
 
 /**
  * Follows what a source reads through its driver. Only where revisions are one number for the whole store; a directory's

@@ -6,14 +6,13 @@ import type { SyncStatus } from "@bulrush/model";
 import { createMetrics } from "@bulrush/service";
 import { ManualClock, recordingLogger } from "@bulrush/testkit";
 import { SnapshotCache } from "../cache/snapshot-cache.ts";
-import type { Reached } from "../pipeline/reached-revision.ts";
 import { FakeTransport } from "../testing/fake-transport.ts";
 import { runTranscript } from "../testing/transcript.ts";
 import { settingUpdate } from "../testing/updates.ts";
 import { createServerMetrics } from "./server-metrics.ts";
 import { DEFAULT_SERVER_SETTINGS, type SyncServerSettings } from "./settings.ts";
 import { clientsView } from "../admin/views.ts";
-import { SyncServer } from "./sync-server.ts";
+import { type Reached, SyncServer } from "./sync-server.ts";
 
 const DIRECTORY = new URL("testdata/", import.meta.url);
 

@@ -2,7 +2,6 @@ import type { Clock } from "@bulrush/base";
 import { frameMessage, type GoodbyeCode, type RejectCode, type SyncerType } from "@bulrush/proto";
 import type { Logger } from "@bulrush/service";
 import type { SnapshotCache } from "../cache/snapshot-cache.ts";
-import type { Reached } from "../pipeline/reached-revision.ts";
 import { ClientRegistry } from "./client-registry.ts";
 import { type Advice, ClientSession, type SessionContext } from "./client-session.ts";
 import { Drain } from "./drain.ts";
@@ -12,6 +11,14 @@ import { PropagationWindow } from "./propagation.ts";
 import type { ServerMetrics } from "./server-metrics.ts";
 import { type SyncServerSettings, sweepIntervalMs } from "./settings.ts";
 import type { Transport } from "./transport.ts";
+
+/** How far a source has read its datastore. */
+export interface Reached {
+  /** The highest revision that a list, an event or a bookmark named, of all kinds, and that is in the cache. */
+  readonly revision: number;
+  /** Every kind is being followed, and has caught up. One that has not may lack what the others are past. */
+  readonly isWhole: boolean;
+}
 
 /** One of the streams that are served. */
 export interface ServedStream {

@@ -5,6 +5,9 @@ import { testRandom } from "@bulrush/testkit";
 import { loadTyphaConfig, RANDOM_PORT } from "../config/load-typha-config.ts";
 import { createTypha, type Typha, type TyphaDependencies } from "../create-typha.ts";
 
+export { TYPHA_TABLE } from "../config/typha-table.ts";
+export type { Typha };
+
 export interface TestTypha {
   readonly typha: Typha;
   readonly health: HealthAggregator;
