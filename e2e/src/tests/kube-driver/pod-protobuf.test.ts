@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { systemClock } from "@bulrush/base";
 import { toItem } from "@bulrush/convert";
 import { type Collection, type KubeEvent, listPages, openTransport, openWatch } from "@bulrush/kube";
-import type { Resource } from "@bulrush/model";
+import type { PodResource, Resource } from "@bulrush/model";
 import { waitFor } from "@bulrush/testkit";
 import { skipWithoutKube } from "../../harness/kube/binaries.ts";
 import type { KubeObject } from "../../harness/kube/kube-admin.ts";
@@ -22,22 +22,29 @@ function pod(name: string, spec: object, metadata: object = {}): KubeObject {
   };
 }
 
-const PORTS = [
-  { name: "dns", containerPort: 53, hostPort: 5353, hostIP: "192.0.2.1", protocol: "UDP" },
-  { containerPort: 80 },
-];
-const FULL = pod(
-  "full",
-  {
+type Complete<T> = { readonly [K in keyof T]-?: Complete<NonNullable<T[K]>> };
+
+const dns = { name: "dns", containerPort: 53, hostPort: 5353, hostIP: "192.0.2.1", protocol: "UDP" } as const;
+const http = { name: "http", containerPort: 81, hostPort: 0, hostIP: "", protocol: "TCP" } as const;
+const app = { name: "app", image: "app", ports: [dns] };
+const sidecar = { name: "proxy", image: "proxy", restartPolicy: "Always", ports: [http] };
+
+/** Stops compiling when the model's Pod gains a field, which the protobuf schema then needs too. */
+const EVERY_FIELD: Complete<Pick<PodResource, "spec" | "status">> = {
+  spec: {
     nodeName: "node",
+    hostNetwork: false,
     serviceAccountName: "web",
-    containers: [{ name: "app", image: "app", ports: PORTS }],
-    initContainers: [
-      { name: "proxy", image: "proxy", restartPolicy: "Always", ports: [{ name: "http", containerPort: 81 }] },
-    ],
+    containers: [app],
+    initContainers: [sidecar],
   },
-  { generateName: "web-", labels: { app: "web", empty: "", constructor: "x" }, annotations: { note: "é😀" } },
-);
+  status: { phase: "Running", podIP: "10.0.0.1", podIPs: [{ ip: "10.0.0.1" }, { ip: "fd00::1" }] },
+};
+const FULL = pod("full", EVERY_FIELD.spec, {
+  generateName: "web-",
+  labels: { app: "web", empty: "", constructor: "x" },
+  annotations: { note: "é😀" },
+});
 
 /** The protobuf form must be a subset of the JSON form, and convert to the same endpoint. */
 function assertEquivalent(protobuf: readonly unknown[], json: readonly unknown[]): void {
@@ -84,8 +91,7 @@ test("Pods read as protobuf match the API server's JSON", { skip: skipWithoutKub
   await admin.create(pod("host", { nodeName: "node", hostNetwork: true }));
   await admin.create(pod("minimal", { nodeName: "node" }));
   await admin.create(FULL);
-  const podIPs = [{ ip: "10.0.0.1" }, { ip: "fd00::1" }];
-  await admin.patch(FULL, { status: { phase: "Running", podIP: "10.0.0.1", podIPs } }, "status");
+  await admin.patch(FULL, { status: EVERY_FIELD.status }, "status");
 
   await t.test("in paginated and streamed lists", async () => {
     const json = await list(AS_JSON);
