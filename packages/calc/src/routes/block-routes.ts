@@ -18,7 +18,7 @@ export function blockRoutes(text: string, block: Block): Map<string, BlockRoute>
   const cidr = maskCidr(parsed);
   const owner = ownerOf(block.affinity);
   if (owner !== undefined) out.set(formatCidr(cidr), { cidr, node: owner });
-  for (const [ordinal, index] of block.allocations.entries()) {
+  for (const [ordinal, index] of (block.allocations ?? []).entries()) {
     if (index === null || index === undefined) continue;
     const node = block.attributes[index]?.secondary?.["node"];
     if (!node || node === owner) continue;

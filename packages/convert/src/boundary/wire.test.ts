@@ -55,6 +55,11 @@ test("limits a policy with an invalid selector to the scope of its key", () => {
   assert.deepEqual(send(key, { ...GOOD, selector: "(" }).values, [{ ...CLOSED, selector }]);
 });
 
+test("removes null fields, which would crash the calculation graph", () => {
+  const received = { ...GOOD, types: null, inbound_rules: [{ action: "allow", protocol: null }] };
+  assert.deepEqual(send(POLICY, received), { values: [GOOD], outcomes: [] });
+});
+
 const INVALID_CONDITIONS: readonly object[] = [
   { ip_version: 5 },
   { src_nets: ["10.0.0.0/8", "x"] },

@@ -4,6 +4,7 @@ import type { FindInvalid } from "../fail-closed/prune.ts";
 import { dropInvalidFields, keepsLastGood, RECOVERY, type Validity } from "../fail-closed/recovery.ts";
 import {
   type DatastoreKind,
+  isObject,
   type Issue,
   type Key,
   namespaceTerm,
@@ -19,6 +20,8 @@ import { podSelectorText } from "../kubernetes/label-selector.ts";
 type OnInvalid = (update: Update, issues: readonly Issue[], outcome: "kept-last-good" | "closed" | "removed") => void;
 
 const MAX_REPORTED_ISSUES = 20;
+/** Exceeds the nesting of every v1 schema. */
+const MAX_VALUE_DEPTH = 8;
 
 /**
  * Creates the wire trust boundary: a function that maps a batch of untrusted v1 updates, from Typha or from saved
@@ -51,7 +54,30 @@ export function createWireValidator(onInvalid: OnInvalid): (updates: readonly Up
     return { ...update, value: fallback };
   };
 
-  return (updates) => updates.map(admit).filter((update) => update !== undefined);
+  return (updates) => updates.map((update) => admit(normalize(update))).filter((update) => update !== undefined);
+}
+
+/** Validation accepts null for an absent field. Consumers expect that only in values that are sent as they are stored. */
+function normalize(update: Update): Update {
+  const { key, value } = update;
+  if (key.type === "Resource" || key.type === "Block") return update;
+  const normalized = withoutNullFields(value, MAX_VALUE_DEPTH);
+  return normalized === value ? update : { ...update, value: normalized as Value };
+}
+
+/** Returns `value` itself if it has no null fields. */
+function withoutNullFields(value: unknown, depth: number): unknown {
+  if (depth === 0 || !(isObject(value) || Array.isArray(value))) return value;
+  let copy: object | undefined;
+  for (const name of Object.keys(value)) {
+    const field: unknown = Reflect.get(value, name);
+    const next = field === null && !Array.isArray(value) ? undefined : withoutNullFields(field, depth - 1);
+    if (Object.is(next, field)) continue;
+    copy ??= Array.isArray(value) ? [...value] : { ...value };
+    if (next === undefined) Reflect.deleteProperty(copy, name);
+    else Reflect.set(copy, name, next);
+  }
+  return copy ?? value;
 }
 
 function fallbackOf(key: Key, value: Value): Value | undefined {

@@ -1,7 +1,15 @@
 /** Policies spoilt at one place, of every kind: what goes out lets through nothing that the policy was meant to stop. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { applyDefaults, isBlocking, isObject, type Policy, type Resource, validateResource } from "@bulrush/model";
+import {
+  applyDefaults,
+  isBlocking,
+  isObject,
+  type Policy,
+  type Resource,
+  validateResource,
+  validateV1,
+} from "@bulrush/model";
 import fc from "fast-check";
 import { createWireValidator } from "../boundary/wire.ts";
 import { convertResources } from "../store/convert-resources.ts";
@@ -285,7 +293,7 @@ test("a policy that is corrupted on the wire allows nothing that the original de
         const meant = update.value as Policy;
         const value = changed(meant, place, () => part) as Policy;
         const found = createWireValidator(() => {})([{ ...update, value }])[0]?.value as Policy;
-        fc.pre(found !== value);
+        fc.pre(validateV1(update.key, value).length > 0);
         if (place.length > 0 && place[0] !== "selector") assert.equal(found.selector, meant.selector);
         for (const direction of ["ingress", "egress"] as const)
           for (const one of packets)

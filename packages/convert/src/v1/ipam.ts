@@ -28,7 +28,12 @@ export const convertIPPool: Converter<Required<ResourceOf<IPPoolSpec>>> = ({ spe
 export const convertBlock: Converter = (resource) => {
   const spec = resource.spec as Pick<Block, "cidr"> & Partial<Block>;
   const cidr = normalizeCidr(spec.cidr);
-  return [{ key: { type: "Block", cidr }, value: { allocations: [], unallocated: [], attributes: [], ...spec, cidr } }];
+  const lists = {
+    allocations: spec.allocations ?? [],
+    unallocated: spec.unallocated ?? [],
+    attributes: spec.attributes ?? [],
+  };
+  return [{ key: { type: "Block", cidr }, value: { ...spec, ...lists, cidr } }];
 };
 
 interface BlockAffinitySpec {
