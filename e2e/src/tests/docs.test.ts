@@ -106,9 +106,8 @@ function sources(): string {
 test("every variable of ours, and every metric, stands in the code", () => {
   const code = sources();
   for (const [page, name] of found(/\b(BULRUSH_[A-Z_]+)\b/g)) assert.ok(code.includes(name), `${page}: ${name}`);
-  const metrics = found(/`((?:typha|felix|bulrush|process|nodejs)_[a-z_]+)`/g).filter(
-    ([, name]) => !name.endsWith("_"),
-  );
+  // prom-client defines the process_* and nodejs_* metrics; start-metrics.test.ts checks those.
+  const metrics = found(/`((?:typha|felix|bulrush)_[a-z_]+)`/g).filter(([, name]) => !name.endsWith("_"));
   assert.ok(metrics.length > 12);
   const absent = absentMetrics();
   assert.ok(absent.length > 10);

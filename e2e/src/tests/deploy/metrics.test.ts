@@ -192,7 +192,7 @@ labTests(import.meta.filename, () => {
     for (const [, code = ""] of text.matchAll(/code="([^"]+)"/g))
       assert.ok(
         source("typha/src/server/sync-server.ts").includes(`"${code}"`) ||
-          source("typha/src/server/listener.ts").includes(`"${code}"`),
+          source("typha/src/server/sync-endpoint.ts").includes(`"${code}"`),
         code,
       );
     for (const [, result = ""] of text.matchAll(/result="([^"]+)"/g))
