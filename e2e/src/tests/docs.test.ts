@@ -205,7 +205,7 @@ test("manifests of the pages are good, and give no warning", () => {
 
 test("the ports are those of the settings", () => {
   const table = textOf("docs/configuration.md");
-  const ports: Readonly<Record<string, number>> = {
+  const ports = {
     TYPHA_SERVERPORT: 5473,
     TYPHA_HEALTHPORT: TYPHA_TABLE.HealthPort.default,
     TYPHA_PROMETHEUSMETRICSPORT: TYPHA_TABLE.PrometheusMetricsPort.default,

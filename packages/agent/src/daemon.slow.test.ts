@@ -3,7 +3,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
-import { test } from "node:test";
+import { after, test } from "node:test";
 import { tempDirectory } from "@bulrush/testkit";
 
 const BIN = join(import.meta.dirname, "../bin/bulrush-agent.ts");
@@ -28,6 +28,8 @@ class Daemon {
       },
       stdio: ["ignore", "pipe", "inherit"],
     });
+    // A failed test must not leave the process running.
+    after(() => this.kill("SIGKILL"));
     this.exit = new Promise((resolve) => this.#child.on("close", resolve));
     if (this.#child.stdout !== null)
       createInterface(this.#child.stdout).on("line", (text) => {
@@ -91,7 +93,7 @@ test("the daemon with bad settings says so in its readiness and starts once they
   await daemon.line("Bad settings, reading them again every second");
   const [status, table] = await get(port, "/readiness");
   assert.equal(status, 503);
-  assert.match(table, /FelixStartup .* NOT READY +bad settings: TLS to Typha needs all of its settings/);
+  assert.match(table, /FelixStartup .* NOT READY +bad settings: TLS needs all of its settings/);
   daemon.kill("SIGUSR1");
   await daemon.line("SIGUSR1: there is no heap profile to write");
   writeFileSync(configFile, settings);

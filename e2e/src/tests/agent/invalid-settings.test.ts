@@ -11,15 +11,18 @@ import { CTL } from "../../harness/paths.ts";
 import { Program } from "../../harness/program.ts";
 
 const TYPO = "eni,veth*";
+/** Policy denies pod1. pod2 has no endpoint yet, so only its interface prefix blocks it. */
 const NETWORK = `
   ip link set lo up
   ip address add 192.0.2.1/32 dev lo
-  ip netns add pod
-  ip link add eni1 up type veth peer name eth0 netns pod
-  ip route add 10.65.0.2 dev eni1
-  ip -n pod address add 10.65.0.2/32 dev eth0
-  ip -n pod link set eth0 up
-  ip -n pod route add default dev eth0`;
+  for i in 1 2; do
+    ip netns add pod$i
+    ip link add eni$i up type veth peer name eth0 netns pod$i
+    ip route add 10.65.0.$i dev eni$i
+    ip -n pod$i address add 10.65.0.$i/32 dev eth0
+    ip -n pod$i link set eth0 up
+    ip -n pod$i route add default dev eth0
+  done`;
 
 function resource(kind: string, name: string, spec: unknown, metadata = {}): Resource {
   return { apiVersion: CALICO_V3, kind, metadata: { name, ...metadata }, spec };
@@ -33,14 +36,17 @@ const DENIED_POD = [
   resource(
     "WorkloadEndpoint",
     "h-k8s-p-eth0",
-    { node: "h", orchestrator: "k8s", pod: "p", endpoint: "eth0", interfaceName: "eni1", ipNetworks: ["10.65.0.2/32"] },
+    { node: "h", orchestrator: "k8s", pod: "p", endpoint: "eth0", interfaceName: "eni1", ipNetworks: ["10.65.0.1/32"] },
     { namespace: "default" },
   ),
 ];
 
 const ruleset = (): string => execSync("nft list ruleset", { encoding: "utf8" });
-const podReachesHost = (): boolean =>
-  spawnSync("ip", ["netns", "exec", "pod", "timeout", "2", "bash", "-c", ": </dev/tcp/192.0.2.1/8080"]).status === 0;
+const podsReachingHost = (): string[] =>
+  ["pod1", "pod2"].filter(
+    (pod) =>
+      spawnSync("ip", ["netns", "exec", pod, "timeout", "2", "bash", "-c", ": </dev/tcp/192.0.2.1/8080"]).status === 0,
+  );
 const readiness = () => fetch("http://localhost:9099/readiness");
 
 labTests(import.meta.filename, () => {
@@ -83,7 +89,7 @@ labTests(import.meta.filename, () => {
   after(() => server.close());
 
   test("a typo in interfacePrefix leaves policy enforced, also after a reboot", async (t) => {
-    await waitFor(podReachesHost);
+    await waitFor(() => podsReachingHost().length === 2);
     const state = tempDirectory();
     write(felix({ interfacePrefix: "eni" }));
     const first = boot(t, state);
@@ -92,14 +98,14 @@ labTests(import.meta.filename, () => {
     // The second setting shows when the edit has reached the kernel.
     write(felix({ interfacePrefix: TYPO, nftablesFilterDenyAction: "Reject" }));
     await waitFor(() => ruleset().includes("reject"));
-    assert.equal(podReachesHost(), false);
+    assert.deepEqual(podsReachingHost(), []);
     assert.match(first.agent.logTail(100), /InterfacePrefix.*keeping the last good value eni/);
 
     await first.stop();
     boot(t, state);
     await waitFor(async () => (await readiness()).ok);
     assert.match(ruleset(), /"eni\*"/);
-    assert.equal(podReachesHost(), false);
+    assert.deepEqual(podsReachingHost(), []);
   });
 
   for (const [title, ...settings] of [

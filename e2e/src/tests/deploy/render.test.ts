@@ -112,7 +112,7 @@ for (const [variant, args] of Object.entries(VARIANTS)) {
         assert.deepEqual(unknown, []);
         // The TLS files exist only in the container.
         const env = Object.fromEntries(Object.entries(envOf(container)).filter(([key]) => !key.endsWith("FILE")));
-        const { warnings, errors } = loadConfig<object>(table, { prefix, env });
+        const { warnings, errors } = loadConfig(table, { prefix, env });
         assert.deepEqual([...warnings, ...errors], []);
         for (const probe of [container.livenessProbe, container.readinessProbe])
           assert.equal(String(probe?.httpGet?.port), env[`${prefix}HEALTHPORT`]);

@@ -93,6 +93,8 @@ export class StatusReporter {
       case "HostEndpointStatusUpdate":
       case "HostEndpointStatusRemove":
         this.#want((keys) => keys.hostEndpoint(message.id), "status" in message ? message.status : undefined);
+        return;
+      default:
     }
   }
 
