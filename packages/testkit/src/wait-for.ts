@@ -28,7 +28,7 @@ export function waitFor(first: string | Check, second?: Check | WaitOptions, thi
   return poll(first.toString(), first, second as WaitOptions | undefined);
 }
 
-async function poll(description: string, check: Check, options: WaitOptions = {}): Promise<unknown> {
+async function poll(description: string, check: () => unknown, options: WaitOptions = {}): Promise<unknown> {
   const { timeoutMs = 120_000, intervalMs, onRetry, diagnostics } = options;
   const startMs = performance.now();
   for (;;) {

@@ -163,8 +163,8 @@ export const BAD_CLIENTS: readonly BadClient[] = [
     name: "HTTP in place of a websocket",
     come: (identities) => afterTls(identities, upgradeRequest({ upgrade: "h2c" })),
     code: "upgrade",
-    reason: /Expected a WebSocket upgrade/,
-    answer: /^HTTP\/1\.1 426 /,
+    reason: /Invalid WebSocket handshake/,
+    answer: /^HTTP\/1\.1 400 /,
   },
   {
     name: "another method",

@@ -1,5 +1,5 @@
 # Unit tests for "promtool test rules". render.test.ts runs them.
-rule_files: [../../../deploy/helm/bulrush/files/alerts.yaml]
+rule_files: [../../../../deploy/helm/bulrush/files/alerts.yaml]
 evaluation_interval: 1m
 tests:
   - name: a healthy install fires nothing, whatever the scrape jobs are called

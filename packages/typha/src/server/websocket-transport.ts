@@ -70,7 +70,6 @@ export function createWebsocketUpgrader(): (
 /** Checks the requirements that neither Node nor `ws` enforces for an upgrade (RFC 6455, section 4.2.1). */
 function checkUpgrade({ url, httpVersion, headers }: IncomingMessage): { status: number; problem: string } | undefined {
   if (url !== SYNC_PATH) return { status: 404, problem: `Expected a WebSocket upgrade at ${SYNC_PATH}` };
-  if (headers.upgrade?.toLowerCase() !== "websocket") return { status: 426, problem: "Expected a WebSocket upgrade" };
   if (httpVersion !== "1.1" || headers.host === undefined)
     return { status: 400, problem: "HTTP/1.1 and a Host header are required" };
   if (headers["transfer-encoding"] !== undefined || Number(headers["content-length"]) > 0)
