@@ -16,7 +16,8 @@ const LAYERS = [
 const FOLDER_LAYERS = {
   convert: [["item"], ["fail-closed", "kubernetes"], ["v1"], ["boundary"], ["store"]],
   dataplane: [
-    ["api", "config"],
+    ["config"],
+    ["api"],
     ["kernel"],
     ["core"],
     ["features/iptables-cleanup", "features/policy", "features/protection", "features/sysctls"],

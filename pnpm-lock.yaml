@@ -34,9 +34,6 @@ importers:
       dependency-cruiser:
         specifier: 18.9.1
         version: 18.9.1
-      esbuild:
-        specifier: 0.28.2
-        version: 0.28.2
       fast-check:
         specifier: 4.11.0
         version: 4.11.0
@@ -330,9 +327,6 @@ importers:
       '@bulrush/selector':
         specifier: workspace:*
         version: link:../selector
-      '@bulrush/service':
-        specifier: workspace:*
-        version: link:../service
       '@bulrush/sync-client':
         specifier: workspace:*
         version: link:../sync-client
@@ -404,9 +398,6 @@ importers:
       '@bulrush/model':
         specifier: workspace:*
         version: link:../model
-      '@bulrush/selector':
-        specifier: workspace:*
-        version: link:../selector
       '@bulrush/service':
         specifier: workspace:*
         version: link:../service

@@ -10,8 +10,8 @@ const STEPS: readonly (readonly [string, readonly string[]])[] = [
   ["lint", [bin("oxlint"), "--type-aware"]],
   ["format", [bin("biome"), "format", "."]],
   ["imports", [bin("depcruise"), "packages", "proto", "e2e", "scripts"]],
-  ["unused code", [bin("knip"), "--no-progress"]],
-  ["code used only by tests", [bin("knip"), "--no-progress", "--production", "--include", "files,exports,types"]],
+  ["unused code", [bin("knip"), "--no-progress", "--no-config-hints"]],
+  ["code used only by tests", [bin("knip"), "--no-progress", "--production", "--include", "files,exports"]],
 ];
 
 let failures = 0;

@@ -6,7 +6,7 @@ import { isolatedCustomersUpdates } from "./isolated-customers.ts";
 import { kubernetesUpdates } from "./kubernetes-cluster.ts";
 import { countingGraph, type LoadResult, measureLoad, measureStream } from "./measure.ts";
 import { checkOutputs, noOutputs, type Outputs } from "./outputs.ts";
-import { type CalcReference, calcReference, type LoadFigures } from "./reference.ts";
+import { calcReference, type LoadFigures } from "./reference.ts";
 import { measureEvaluate, measureParse } from "./selector.ts";
 import { snapshotUpdates } from "./snapshot.ts";
 import { type Loaded, measureOperation, type Operation } from "./steady-state.ts";

@@ -1,12 +1,10 @@
-export { CalcGraph, type CalcGraphOptions, type GraphActivity, type IpSetDescription } from "./graph/calc-graph.ts";
+export { CalcGraph, type CalcGraphOptions, type IpSetDescription } from "./graph/calc-graph.ts";
 export type { CalcMessage } from "./graph/message.ts";
-export { type CalcGraphConfig, DEFAULT_CALC_CONFIG } from "./graph/config.ts";
+export { type CalcGraphConfig } from "./graph/config.ts";
 export { probeGraphConfig, probeSettings } from "./graph/probe-config.ts";
-export type { GraphStats } from "./passthrough/stats.ts";
-export { FlushBucket, MAX_SAVED_FLUSHES, TICK_MS } from "./graph/flush-bucket.ts";
+export { FlushBucket, TICK_MS } from "./graph/flush-bucket.ts";
 export { compareOrders, compareTiers } from "./policy/tier-lists.ts";
-export { DataplaneState, type StatePolicy, type StateWorkload } from "./state/dataplane-state.ts";
+export { DataplaneState, type StateWorkload } from "./state/dataplane-state.ts";
 export { isStaged, policyIdText, workloadIdText } from "./state/id-text.ts";
-export { IpSetMembers } from "./state/ip-set-members.ts";
 export { type PodNetwork, podNetworks } from "./routes/pod-cidr-pools.ts";
 export { Dispatcher } from "./graph/dispatcher.ts";

@@ -11,6 +11,6 @@ export {
 export { FELIX_TABLE, type FelixConfig } from "./felix/table.ts";
 export type { FailsafePort } from "./felix/types.ts";
 export { loadConfig, type LoadedConfig, requestsUnsupported } from "./load.ts";
-export type { ReloadClass, Setting, SettingsTable, SettingType, ValuesOf } from "./setting.ts";
+export type { ReloadClass, SettingsTable, ValuesOf } from "./setting.ts";
 export type { ConfigLayer, ConfigOrigin, ConfigSources } from "./sources.ts";
 export { bool, existingFile, host, int, oneOf, port, seconds, text } from "./types.ts";

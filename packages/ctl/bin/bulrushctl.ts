@@ -1,5 +1,5 @@
 #!/usr/bin/env -S node --conditions=bulrush-source
-import { main } from "../src/main.ts";
+import { main } from "../src/index.ts";
 import { streamOutput, wantsColours } from "../src/cli/stream-output.ts";
 
 const output = (stream: NodeJS.WriteStream): ReturnType<typeof streamOutput> => {

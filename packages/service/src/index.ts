@@ -15,7 +15,6 @@ export {
 } from "./lifecycle/shutdown.ts";
 export {
   createLogger,
-  type RootLogger,
   silentLogger,
 } from "./log/create-logger.ts";
 export { type LiveLog, liveLog } from "./log/live-log.ts";

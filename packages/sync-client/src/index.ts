@@ -8,10 +8,7 @@ export { formatServerAddress, parseServerAddress, type ServerAddress } from "./s
 export { type TLSMaterial, type TLSParameters, type TLSSource, tlsFromParameters } from "./tls.ts";
 export { addressServers } from "./discovery/address-servers.ts";
 export { sliceFeed } from "./discovery/slice-feed.ts";
-export {
-  type ServiceServers,
-  serviceServers,
-} from "./discovery/service-servers.ts";
+export { serviceServers } from "./discovery/service-servers.ts";
 export type { ServerSource } from "./server-source.ts";
 export { chainOf, inspectFiles, type TLSFiles, type TLSFinding } from "./tls/inspect-files.ts";
 export { identityFinding, inspectServer } from "./tls/inspect-server.ts";

@@ -20,3 +20,4 @@ export {
   workload,
 } from "./fixtures.ts";
 export { type KV, Rig, type State, update } from "./harness.ts";
+export { DEFAULT_CALC_CONFIG } from "../graph/config.ts";

@@ -5,7 +5,7 @@ import { parseCommandLine } from "./program.ts";
 
 const SPECS: readonly OptionSpec[] = [
   { name: "file", short: "f", value: "PATH", doc: "" },
-  { name: "labels", value: "L", doc: "", multiple: true },
+  { name: "labels", value: "L", doc: "" },
   { name: "stream", short: "s", doc: "" },
 ];
 

@@ -52,7 +52,7 @@ function describe(parser: Parser, command: Command): Parser {
     const option = new Option(value === undefined ? flags : `${flags} <${value}>`, doc);
     // kubectl accepts `-o=yaml`, for which commander keeps the equals sign in the value.
     const normalize = (text: string): string => (short === undefined ? text : text.replace(/^=/, ""));
-    if (value !== undefined) option.argParser((text, previous: string[] = []) => [...previous, normalize(text)]);
+    if (value !== undefined) option.argParser((text, previous?: string[]) => [...(previous ?? []), normalize(text)]);
     parser.addOption(option);
   }
   if (command.sample !== undefined) parser.addHelpText("after", `\nSample file:\n  ${command.sample.join("\n  ")}`);

@@ -1,8 +1,16 @@
 import { compareStrings } from "@bulrush/base";
-import type { DataplaneState } from "@bulrush/calc";
+import type { DataplaneState, StateWorkload } from "@bulrush/calc";
 import { type Address, formatAddress, parseAddress } from "@bulrush/ip";
 import type { DataplaneHostEndpoint } from "@bulrush/proto";
-import type { ResolvedEnd } from "./packet.ts";
+
+/** One end of a flow: a workload, a host, or an external address. */
+export interface ResolvedEnd {
+  readonly workload: StateWorkload | undefined;
+  /** The node, with the host endpoint (`node/name`) where that was named, or has the address. */
+  readonly host: { readonly name: string; readonly endpoint?: string } | undefined;
+  /** Where the flow names an address. */
+  readonly address: Address | undefined;
+}
 
 export interface FoundEndpoint {
   /** `node/name`. */

@@ -2,11 +2,11 @@ import { assert } from "@bulrush/base";
 import { formatAddress } from "@bulrush/ip";
 import type { DataplaneHostEndpoint } from "@bulrush/proto";
 import type { Decision, HostVerdict } from "./flow.ts";
-import { findHostEndpoint, type FoundEndpoint, wildcardEndpoint } from "./host-endpoints.ts";
+import { findHostEndpoint, type FoundEndpoint, wildcardEndpoint, type ResolvedEnd } from "./host-endpoints.ts";
 import { type Direction, type JudgedLists, judgeList } from "./judge-list.ts";
 import type { MatchContext } from "./match-rule.ts";
 import { type FailsafePorts, failsafeWord } from "./failsafe.ts";
-import type { Packet, ResolvedEnd, ResolvedFlow } from "./packet.ts";
+import type { Packet, ResolvedFlow } from "./packet.ts";
 import { whatIfs } from "./what-if.ts";
 
 export interface HostPath {

@@ -2,8 +2,15 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { inspect } from "node:util";
 import { seededRandom } from "@bulrush/base";
-import { DEFAULT_CALC_CONFIG } from "@bulrush/calc";
-import { type KV, Rig, entriesOf, type View, PORT_NUMBERS, randomContents } from "@bulrush/calc/testing";
+import {
+  DEFAULT_CALC_CONFIG,
+  entriesOf,
+  type KV,
+  PORT_NUMBERS,
+  randomContents,
+  Rig,
+  type View,
+} from "@bulrush/calc/testing";
 import { parseAddress } from "@bulrush/ip";
 import {
   formatKey,

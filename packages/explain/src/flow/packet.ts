@@ -2,7 +2,7 @@ import { type DataplaneState, type StateWorkload, workloadIdText } from "@bulrus
 import { type Address, formatAddress, parseAddress, parseCidr } from "@bulrush/ip";
 import { FlowError } from "../errors.ts";
 import type { Flow, FlowEnd } from "./flow.ts";
-import { addressOfHost, hostEndpointsOf, hostWithAddress } from "./host-endpoints.ts";
+import { addressOfHost, hostEndpointsOf, hostWithAddress, type ResolvedEnd } from "./host-endpoints.ts";
 
 /** Protocol names and their numbers (https://www.iana.org/assignments/protocol-numbers). */
 const PROTOCOLS: Readonly<Record<string, number>> = { icmp: 1, tcp: 6, udp: 17, icmpv6: 58, sctp: 132, udplite: 136 };
@@ -23,15 +23,6 @@ export interface Packet {
   readonly sourcePort: number | undefined;
   readonly port: number | undefined;
   readonly icmp: { readonly type: number; readonly code?: number } | undefined;
-}
-
-/** Who is at one end of a flow: a workload, a host itself, or nobody who is known. */
-export interface ResolvedEnd {
-  readonly workload: StateWorkload | undefined;
-  /** The node, with the host endpoint (`node/name`) where that was named, or has the address. */
-  readonly host: { readonly name: string; readonly endpoint?: string } | undefined;
-  /** Where the flow names an address. */
-  readonly address: Address | undefined;
 }
 
 export interface ResolvedFlow {

@@ -2,16 +2,16 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { inspect } from "node:util";
 import { seededRandom } from "@bulrush/base";
-import { DEFAULT_CALC_CONFIG } from "@bulrush/calc";
 import {
-  type KV,
-  Rig,
-  type View,
   Coverage,
+  DEFAULT_CALC_CONFIG,
+  type KV,
   POLICY_COVERAGE,
   randomContents,
+  Rig,
   type Sequence,
   shrink,
+  type View,
 } from "@bulrush/calc/testing";
 import { formatKey } from "@bulrush/model";
 import { Choices } from "@bulrush/testkit";

@@ -66,7 +66,7 @@ function serviceFields({ spec, status }: ServiceResource): object {
     cluster_ips: spec?.clusterIPs ?? [],
     loadbalancer_ip: spec?.loadBalancerIP ?? "",
     external_ips: spec?.externalIPs ?? [],
-    ports: (spec?.ports ?? []).map(({ protocol = "", port = 0, nodePort = 0 }) => ({
+    ports: (spec?.ports ?? []).map(({ protocol = "", port, nodePort = 0 }) => ({
       protocol,
       port,
       node_port: nodePort,
