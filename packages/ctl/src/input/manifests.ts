@@ -39,7 +39,7 @@ export async function readManifestsOf(paths: readonly string[], io: CommandIo): 
   const resources = loaded.flatMap((one) => one.resources);
   const { updates, problems } = convertResources(resources, conversionOf(io));
   const input = { resources, updates, problems: [...loaded.flatMap((one) => one.problems), ...problems] };
-  await reportProblems(input.problems, io);
+  await reportProblems(input.problems.filter(affectsEnforcement), io);
   return input;
 }
 
@@ -59,7 +59,7 @@ export function unreadText(problems: readonly Problem[]): string | undefined {
 /** {@link readManifests}, with the problems said on standard error. */
 export async function readManifestsAloud(path: string, io: CommandIo): Promise<ManifestInput> {
   const input = await readManifests(path, io);
-  await reportProblems(input.problems, io);
+  await reportProblems(input.problems.filter(affectsEnforcement), io);
   return input;
 }
 
@@ -70,4 +70,9 @@ export async function reportProblems(problems: readonly Problem[], io: CommandIo
     const code = problem.code === undefined ? "" : io.err.style("dim", ` [${problem.code}]`);
     await io.err.write(`${label} ${formatProblem(problem)}${code}\n`);
   }
+}
+
+/** False if the resource is enforced as written despite the problem. Only `validate` and `apply` print those. */
+export function affectsEnforcement({ enforceable, code }: Problem): boolean {
+  return !enforceable && code !== "word-in-other-case";
 }

@@ -5,7 +5,7 @@ import type { Update } from "@bulrush/model";
 import type { Arguments, OptionSpec } from "../cli/command.ts";
 import type { CommandIo } from "../cli/io.ts";
 import { inputError, usageError } from "../errors.ts";
-import { FILE_OPTION, readManifestsOf, reportProblems } from "./manifests.ts";
+import { affectsEnforcement, FILE_OPTION, readManifestsOf, reportProblems } from "./manifests.ts";
 
 /** What flows are judged on. */
 export interface World {
@@ -63,7 +63,7 @@ export async function readLiveWorld(io: CommandIo): Promise<World> {
   try {
     syncer.start();
     await inSync.promise;
-    await reportProblems(syncer.problems(), io);
+    await reportProblems(syncer.problems().filter(affectsEnforcement), io);
     return { updates: [...known.values()], resources: [], problems: [] };
   } finally {
     cancel();

@@ -5,7 +5,7 @@ metadata: { name: x, labels: {} }
 ---
 apiVersion: v1
 kind: Namespace
-metadata: { name: y, labels: {} }
+metadata: { name: "y", labels: {} }
 ---
 apiVersion: v1
 kind: Pod
@@ -27,7 +27,7 @@ status: { phase: Running, podIP: 10.0.0.3, podIPs: [{ ip: 10.0.0.3 }] }
 ---
 apiVersion: v1
 kind: Pod
-metadata: { name: a, namespace: y, labels: { app: a } }
+metadata: { name: a, namespace: "y", labels: { app: a } }
 spec: { nodeName: n1, serviceAccountName: default, containers: [{ name: c }] }
 status: { phase: Running, podIP: 10.0.9.1, podIPs: [{ ip: 10.0.9.1 }] }
 ---

@@ -5,7 +5,7 @@ metadata: { name: x, labels: {} }
 ---
 apiVersion: v1
 kind: Namespace
-metadata: { name: y, labels: { app: some-pod } }
+metadata: { name: "y", labels: { app: some-pod } }
 ---
 apiVersion: v1
 kind: Namespace
@@ -19,7 +19,7 @@ status: { phase: Running, podIP: 10.0.0.1, podIPs: [{ ip: 10.0.0.1 }] }
 ---
 apiVersion: v1
 kind: Pod
-metadata: { name: p, namespace: y, labels: {} }
+metadata: { name: p, namespace: "y", labels: {} }
 spec: { nodeName: n1, serviceAccountName: default, containers: [{ name: c }] }
 status: { phase: Running, podIP: 10.0.0.2, podIPs: [{ ip: 10.0.0.2 }] }
 ---
@@ -31,19 +31,19 @@ status: { phase: Running, podIP: 10.0.0.3, podIPs: [{ ip: 10.0.0.3 }] }
 ---
 apiVersion: v1
 kind: Pod
-metadata: { name: server, namespace: y, labels: { app: server } }
+metadata: { name: server, namespace: "y", labels: { app: server } }
 spec: { nodeName: n1, serviceAccountName: default, containers: [{ name: c }] }
 status: { phase: Running, podIP: 10.0.0.4, podIPs: [{ ip: 10.0.0.4 }] }
 ---
 apiVersion: v1
 kind: Pod
-metadata: { name: by-name, namespace: y, labels: { app: by-name } }
+metadata: { name: by-name, namespace: "y", labels: { app: by-name } }
 spec: { nodeName: n1, serviceAccountName: default, containers: [{ name: c }] }
 status: { phase: Running, podIP: 10.0.0.5, podIPs: [{ ip: 10.0.0.5 }] }
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
-metadata: { name: by-label, namespace: y }
+metadata: { name: by-label, namespace: "y" }
 spec:
   podSelector: { matchLabels: { app: server } }
   ingress:
@@ -51,7 +51,7 @@ spec:
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
-metadata: { name: by-name, namespace: y }
+metadata: { name: by-name, namespace: "y" }
 spec:
   podSelector: { matchLabels: { app: by-name } }
   ingress:

@@ -5,7 +5,7 @@ metadata: { name: x, labels: { aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
 ---
 apiVersion: v1
 kind: Namespace
-metadata: { name: y, labels: {} }
+metadata: { name: "y", labels: {} }
 ---
 apiVersion: v1
 kind: Pod
@@ -15,19 +15,19 @@ status: { phase: Running, podIP: 10.0.0.1, podIPs: [{ ip: 10.0.0.1 }] }
 ---
 apiVersion: v1
 kind: Pod
-metadata: { name: p, namespace: y, labels: {} }
+metadata: { name: p, namespace: "y", labels: {} }
 spec: { nodeName: n1, serviceAccountName: default, containers: [{ name: c }] }
 status: { phase: Running, podIP: 10.0.0.2, podIPs: [{ ip: 10.0.0.2 }] }
 ---
 apiVersion: v1
 kind: Pod
-metadata: { name: server, namespace: y, labels: { app: server } }
+metadata: { name: server, namespace: "y", labels: { app: server } }
 spec: { nodeName: n1, serviceAccountName: default, containers: [{ name: c }] }
 status: { phase: Running, podIP: 10.0.0.3, podIPs: [{ ip: 10.0.0.3 }] }
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
-metadata: { name: long, namespace: y }
+metadata: { name: long, namespace: "y" }
 spec:
   podSelector: { matchLabels: { app: server } }
   ingress:

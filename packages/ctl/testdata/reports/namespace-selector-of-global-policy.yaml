@@ -25,7 +25,7 @@ status: { phase: Running, podIP: 10.0.0.2, podIPs: [{ ip: 10.0.0.2 }] }
 ---
 apiVersion: v1
 kind: Pod
-metadata: { name: n, namespace: kube-system, labels: {} }
+metadata: { name: "n", namespace: kube-system, labels: {} }
 spec: { nodeName: n1, serviceAccountName: default, containers: [{ name: c }] }
 status: { phase: Running, podIP: 10.0.0.3, podIPs: [{ ip: 10.0.0.3 }] }
 ---

@@ -5,7 +5,7 @@ metadata: { name: x, labels: { env: a } }
 ---
 apiVersion: v1
 kind: Namespace
-metadata: { name: y, labels: { env: b } }
+metadata: { name: "y", labels: { env: b } }
 ---
 apiVersion: v1
 kind: Namespace
@@ -23,7 +23,7 @@ status: { phase: Running, podIP: 10.0.0.1, podIPs: [{ ip: 10.0.0.1 }] }
 ---
 apiVersion: v1
 kind: Pod
-metadata: { name: p, namespace: y, labels: {} }
+metadata: { name: p, namespace: "y", labels: {} }
 spec: { nodeName: n1, serviceAccountName: default, containers: [{ name: c }] }
 status: { phase: Running, podIP: 10.0.0.2, podIPs: [{ ip: 10.0.0.2 }] }
 ---

@@ -5,7 +5,7 @@ metadata: { name: x, labels: {} }
 ---
 apiVersion: v1
 kind: Namespace
-metadata: { name: y, labels: {} }
+metadata: { name: "y", labels: {} }
 ---
 apiVersion: v1
 kind: Pod
@@ -21,7 +21,7 @@ status: { phase: Running, podIP: 10.0.0.2, podIPs: [{ ip: 10.0.0.2 }] }
 ---
 apiVersion: v1
 kind: Pod
-metadata: { name: a, namespace: y, labels: { app: a } }
+metadata: { name: a, namespace: "y", labels: { app: a } }
 spec: { nodeName: n1, serviceAccountName: default, containers: [{ name: c }] }
 status: { phase: Running, podIP: 10.0.0.3, podIPs: [{ ip: 10.0.0.3 }] }
 ---
@@ -39,7 +39,7 @@ ports: [{ port: 8080, protocol: TCP }]
 ---
 apiVersion: discovery.k8s.io/v1
 kind: EndpointSlice
-metadata: { name: svc-1, namespace: y, labels: { kubernetes.io/service-name: svc } }
+metadata: { name: svc-1, namespace: "y", labels: { kubernetes.io/service-name: svc } }
 addressType: IPv4
 endpoints: [{ addresses: [10.0.0.3] }]
 ports: [{ port: 8080, protocol: TCP }]

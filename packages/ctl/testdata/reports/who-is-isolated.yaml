@@ -5,7 +5,7 @@ metadata: { name: x, labels: { team: x } }
 ---
 apiVersion: v1
 kind: Namespace
-metadata: { name: y, labels: { team: y } }
+metadata: { name: "y", labels: { team: "y" } }
 ---
 apiVersion: v1
 kind: Pod
@@ -33,13 +33,13 @@ status: { phase: Running, podIP: 192.168.0.1, podIPs: [{ ip: 192.168.0.1 }] }
 ---
 apiVersion: v1
 kind: Pod
-metadata: { name: a, namespace: y, labels: { app: a } }
+metadata: { name: a, namespace: "y", labels: { app: a } }
 spec: { nodeName: n1, serviceAccountName: default, containers: [{ name: c }] }
 status: { phase: Running, podIP: 10.0.9.1, podIPs: [{ ip: 10.0.9.1 }] }
 ---
 apiVersion: v1
 kind: Pod
-metadata: { name: b, namespace: y, labels: { app: b } }
+metadata: { name: b, namespace: "y", labels: { app: b } }
 spec: { nodeName: n1, serviceAccountName: default, containers: [{ name: c }] }
 status: { phase: Running, podIP: 10.0.9.2, podIPs: [{ ip: 10.0.9.2 }] }
 ---
@@ -58,7 +58,7 @@ spec:
 ---
 apiVersion: projectcalico.org/v3
 kind: NetworkPolicy
-metadata: { name: from-x, namespace: y }
+metadata: { name: from-x, namespace: "y" }
 spec:
   selector: app == 'a'
   types: [Ingress]
@@ -68,7 +68,7 @@ spec:
 ---
 apiVersion: projectcalico.org/v3
 kind: NetworkPolicy
-metadata: { name: from-agent, namespace: y }
+metadata: { name: from-agent, namespace: "y" }
 spec:
   selector: app == 'b'
   types: [Ingress]
