@@ -102,7 +102,7 @@ function fallbackOf(kind: DatastoreKind, resource: Resource, issues: readonly Is
   if (kind === "KubernetesClusterNetworkPolicy" && !hasTierAndSubject(resource)) return undefined;
   const { apiVersion, kind: writtenKind, metadata } = resource;
   const envelope = { apiVersion, kind: writtenKind, metadata: { name: metadata.name } };
-  // An unknown field beside the spec may be a misindented part of it. Errors in metadata or status affect no verdict.
+  // An unknown field beside the spec may be a misindented part of it.
   const stray = issues.some((issue) => isBlocking(issue) && !ENVELOPE_FIELDS.has(issue.path[0] ?? "spec"));
   const findInvalidInSpec = (spec: unknown): FieldPath[] => [
     ...findInvalid({ ...envelope, spec }).map((path) => path.slice(1)),

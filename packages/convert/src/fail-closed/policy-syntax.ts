@@ -34,6 +34,9 @@ export const CALICO_SYNTAX: PolicySyntax = {
   deny: "Deny",
   conditionsOf(path) {
     const [side, field] = path;
+    // A misindented namespaceSelector could belong to either side.
+    if (side === "namespaceSelector")
+      return [[side], ...["source", "destination"].flatMap((peer) => POD_CONDITIONS.map((name) => [peer, name]))];
     if ((side !== "source" && side !== "destination") || field === undefined) return [path.slice(0, 1)];
     if (PEER_CONDITIONS.has(field)) return [[side, field]];
     // Without an invalid or misspelled namespaceSelector, the pod conditions would narrow to the policy's namespace.

@@ -76,3 +76,15 @@ test("keeps the selector when a namespace label is too long to be prefixed", () 
   const [received] = createWireValidator(() => {})([convert({ ...SPEC, ingress })]);
   assert.equal((received?.value as Policy | undefined)?.selector, SPEC.selector);
 });
+
+for (const typo of [{ oder: 1 }, { teir: "security", order: 500 }]) {
+  test(`evaluates a policy with ${JSON.stringify(typo)} before the other policies of its tier`, () => {
+    assert.equal(policyOf({ ...typo, ingress: [{ action: "Deny" }] }).order, -Number.MAX_VALUE);
+  });
+}
+
+test("does not narrow a deny rule to its own namespace when namespaceSelector is misindented", () => {
+  const ingress = [{ action: "Deny", namespaceSelector: "all()", source: { selector: "has(bad)" } }];
+  const policy = policyOf({ ingress }, { kind: "NetworkPolicy", metadata: { name: "p", namespace: "shop" } });
+  assert.deepEqual(policy.inbound_rules, [DENY]);
+});

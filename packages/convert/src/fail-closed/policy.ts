@@ -9,7 +9,7 @@ type Role = "selector" | "tier" | "order" | "types" | "flag" | "hint" | "unknown
 
 /**
  * Converts an invalid policy to one in the same format that allows nothing that the intended policy could have denied.
- * Every valid selector, tier and order is kept.
+ * Valid selectors are always kept, and a valid tier and order except as listed.
  *
  * | Invalid field | Result |
  * |---|---|
@@ -22,6 +22,7 @@ type Role = "selector" | "tier" | "order" | "types" | "flag" | "hint" | "unknown
  * | A hook flag (*) | The flag is removed, and the policy also applies to forwarded traffic. |
  * | The tier (*) | The policy is first in the default tier, and ends with a deny rule in place of its tier's. |
  * | An unknown field, or the whole policy (*) | Both directions end with a deny rule. |
+ * | An unknown field, with no order or the default tier | Also first in its tier: the field may be either, misspelled. |
  * | A hint | The hint is removed. |
  *
  * (*) The policy may now apply where it was not intended to, so its allow rules are dropped and its pass rules deny.
@@ -44,7 +45,10 @@ export function failClosedPolicy(syntax: PolicySyntax, written: unknown, findInv
   const faults = new Set<Role>(isObject(written) ? invalid.map((path) => roleOf(syntax, path)) : ["unknown"]);
   faults.delete("hint");
 
-  if (order && (faults.has("order") || faults.has("tier"))) policy[order] = FIRST_ORDER;
+  const usesDefaultPosition =
+    (order && fields[order] === undefined) || (syntax.tier && (fields[syntax.tier] ?? "default") === "default");
+  const positionUnknown = isObject(written) && faults.has("unknown") && usesDefaultPosition;
+  if (order && (faults.has("order") || faults.has("tier") || positionUnknown)) policy[order] = FIRST_ORDER;
   if (types && (faults.has("types") || faults.has("unknown"))) policy[types.field] = types.values;
   if (flags && faults.has("flag")) policy[flags[0]] = true;
 
