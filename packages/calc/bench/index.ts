@@ -6,7 +6,7 @@ import { isolatedCustomersUpdates } from "./isolated-customers.ts";
 import { kubernetesUpdates } from "./kubernetes-cluster.ts";
 import { countingGraph, type LoadResult, measureLoad, measureStream } from "./measure.ts";
 import { checkOutputs, noOutputs, type Outputs } from "./outputs.ts";
-import { calcReference, type LoadFigures } from "./reference.ts";
+import { type CalcReference, calcReference, type LoadFigures } from "./reference.ts";
 import { measureEvaluate, measureParse } from "./selector.ts";
 import { snapshotUpdates } from "./snapshot.ts";
 import { type Loaded, measureOperation, type Operation } from "./steady-state.ts";
@@ -14,7 +14,7 @@ import { TagCluster } from "./tag-cluster.ts";
 import { tagOperations } from "./tag-operations.ts";
 
 export type { CalcCase, Figure } from "./figure.ts";
-export { type CalcReference, calcReference } from "./reference.ts";
+export { , calcReference } from "./reference.ts";
 
 /** What 10,000 customers with 200 local pods give, however many pods they have. */
 const CUSTOMER_OUTPUTS: Partial<Outputs> = {

@@ -1,4 +1,4 @@
-import { type DataplaneState, type StateWorkload, workloadIdText } from "@bulrush/calc";
+import { type DataplaneState, workloadIdText } from "@bulrush/calc";
 import { type Address, formatAddress, parseAddress, parseCidr } from "@bulrush/ip";
 import { FlowError } from "../errors.ts";
 import type { Flow, FlowEnd } from "./flow.ts";
