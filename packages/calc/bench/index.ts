@@ -14,7 +14,7 @@ import { TagCluster } from "./tag-cluster.ts";
 import { tagOperations } from "./tag-operations.ts";
 
 export type { CalcCase, Figure } from "./figure.ts";
-export { , calcReference } from "./reference.ts";
+export { calcReference } from "./reference.ts";
 
 /** What 10,000 customers with 200 local pods give, however many pods they have. */
 const CUSTOMER_OUTPUTS: Partial<Outputs> = {
