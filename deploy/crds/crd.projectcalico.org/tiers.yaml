@@ -50,7 +50,6 @@ spec:
               x-kubernetes-preserve-unknown-fields: true
             status:
               type: object
-              properties: {}
               x-kubernetes-preserve-unknown-fields: true
           x-kubernetes-validations:
             - rule: self.metadata.name != 'kube-admin' || !has(self.spec) || ((!has(self.spec.order) || self.spec.order == 1000.0) && (!has(self.spec.defaultAction) || self.spec.defaultAction == 'Pass'))

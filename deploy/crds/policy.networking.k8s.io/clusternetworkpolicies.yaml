@@ -640,7 +640,6 @@ spec:
               x-kubernetes-preserve-unknown-fields: true
             status:
               type: object
-              properties: {}
               x-kubernetes-preserve-unknown-fields: true
       subresources:
         status: {}

@@ -127,7 +127,6 @@ spec:
                   message: blockSize cannot be changed
             status:
               type: object
-              properties: {}
               x-kubernetes-preserve-unknown-fields: true
       subresources:
         status: {}

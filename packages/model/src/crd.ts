@@ -24,6 +24,8 @@ function toOpenApi(schema: Schema): JsonObject {
         // Pruning a condition that a newer version knows would widen the rule.
         result["x-kubernetes-preserve-unknown-fields"] = true;
         if (jsonSchema.required?.length === 0) delete result["required"];
+        // The API server omits an empty map, which would show as a difference after every apply.
+        if (Object.keys(jsonSchema.properties ?? {}).length === 0) delete result["properties"];
       }
       return result;
     },
