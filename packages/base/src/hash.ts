@@ -1,23 +1,25 @@
-/** Hashes for identifiers that must match Calico's. They avoid `node:crypto` because the console runs them in a browser. */
+/** Hashes for identifiers that must match Calico's. The console also runs them in a browser. */
 import { sha1 as nobleSha1 } from "@noble/hashes/legacy.js";
 import { sha224 as nobleSha224 } from "@noble/hashes/sha2.js";
 import { base64urlnopad } from "@scure/base";
 
 const encoder = new TextEncoder();
+/** Undefined in a browser. Hashing is a large part of a rule update, and the native implementation is faster. */
+const nodeCrypto = globalThis.process?.getBuiltinModule?.("node:crypto");
 
 /** Returns the 20-byte SHA-1 digest of UTF-8 text. */
 export function sha1(text: string): Uint8Array {
   return nobleSha1(encoder.encode(text));
 }
 
-/** Returns the 28-byte SHA-224 digest of the concatenated parts. Strings are encoded as UTF-8. */
-export function sha224(...parts: readonly (Uint8Array | string)[]): Uint8Array {
-  const hash = nobleSha224.create();
-  for (const part of parts) hash.update(typeof part === "string" ? encoder.encode(part) : part);
-  return hash.digest();
+/** Returns the 28-byte SHA-224 digest of bytes or UTF-8 text. */
+export function sha224(data: Uint8Array | string): Uint8Array {
+  // Going through a string uses Node's buffer pool, whereas a binary digest allocates an ArrayBuffer per call.
+  if (nodeCrypto) return Buffer.from(nodeCrypto.hash("sha224", data, "binary"), "binary");
+  return nobleSha224(typeof data === "string" ? encoder.encode(data) : data);
 }
 
 /** Encodes bytes as unpadded base64url (RFC 4648, section 5). */
 export function base64Url(bytes: Uint8Array): string {
-  return base64urlnopad.encode(bytes);
+  return nodeCrypto ? Buffer.from(bytes).toString("base64url") : base64urlnopad.encode(bytes);
 }

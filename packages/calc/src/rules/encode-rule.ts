@@ -12,53 +12,53 @@ type Value = number | string | Message | undefined;
 const VARINT = 0;
 const LENGTH_DELIMITED = 2;
 
-/** Encodes a rule as Felix's `Rule` message (felixbackend.proto). Hashing these bytes yields Felix's rule IDs. */
-export function encodeRule(rule: Omit<DataplaneRule, "rule_id">): Uint8Array {
+/** Appends a rule as Felix's `Rule` message (felixbackend.proto) and returns all of the writer's bytes. */
+export function encodeRule(
+  rule: Omit<DataplaneRule, "rule_id">,
+  writer: protobuf.Writer = protobuf.Writer.create(),
+): Uint8Array {
   const { http_match: http, metadata } = rule;
-  return writeMessage(protobuf.Writer.create(), {
-    1: rule.action,
-    2: rule.ip_version === "ANY" ? undefined : rule.ip_version,
-    3: protocol(rule.protocol),
-    4: rule.src_net,
-    5: rule.src_ports?.map(portRange),
-    6: rule.dst_net,
-    7: rule.dst_ports?.map(portRange),
-    8: icmpType(rule.icmp),
-    9: icmpTypeAndCode(rule.icmp),
-    10: rule.src_ip_set_ids,
-    11: rule.dst_ip_set_ids,
-    12: rule.src_named_port_ip_set_ids,
-    13: rule.dst_named_port_ip_set_ids,
-    15: rule.dst_ip_port_set_ids,
-    102: protocol(rule.not_protocol),
-    103: rule.not_src_net,
-    104: rule.not_src_ports?.map(portRange),
-    105: rule.not_dst_net,
-    106: rule.not_dst_ports?.map(portRange),
-    107: icmpType(rule.not_icmp),
-    108: icmpTypeAndCode(rule.not_icmp),
-    109: rule.not_src_ip_set_ids,
-    110: rule.not_dst_ip_set_ids,
-    112: rule.not_src_named_port_ip_set_ids,
-    113: rule.not_dst_named_port_ip_set_ids,
-    114: rule.original_src_selector,
-    115: rule.original_dst_selector,
-    116: rule.original_src_namespace_selector,
-    117: rule.original_dst_namespace_selector,
-    118: rule.original_not_src_selector,
-    119: rule.original_not_dst_selector,
-    120: serviceAccount(rule.src_service_account_match),
-    121: serviceAccount(rule.dst_service_account_match),
-    122: http && {
-      1: http.methods,
-      2: http.paths.map((path): Message => ("exact" in path ? { 1: path.exact } : { 2: path.prefix })),
-    },
-    123: metadata && { 1: mapEntries(metadata.annotations) },
-    130: rule.original_dst_service,
-    131: rule.original_dst_service_namespace,
-    132: rule.original_src_service,
-    133: rule.original_src_service_namespace,
-  }).finish();
+  const paths = http?.paths.map((path): Message => ("exact" in path ? { 1: path.exact } : { 2: path.prefix }));
+  writeField(writer, 1, rule.action);
+  writeField(writer, 2, rule.ip_version === "ANY" ? undefined : rule.ip_version);
+  writeField(writer, 3, protocol(rule.protocol));
+  writeField(writer, 4, rule.src_net);
+  writeField(writer, 5, rule.src_ports?.map(portRange));
+  writeField(writer, 6, rule.dst_net);
+  writeField(writer, 7, rule.dst_ports?.map(portRange));
+  writeField(writer, 8, icmpType(rule.icmp));
+  writeField(writer, 9, icmpTypeAndCode(rule.icmp));
+  writeField(writer, 10, rule.src_ip_set_ids);
+  writeField(writer, 11, rule.dst_ip_set_ids);
+  writeField(writer, 12, rule.src_named_port_ip_set_ids);
+  writeField(writer, 13, rule.dst_named_port_ip_set_ids);
+  writeField(writer, 15, rule.dst_ip_port_set_ids);
+  writeField(writer, 102, protocol(rule.not_protocol));
+  writeField(writer, 103, rule.not_src_net);
+  writeField(writer, 104, rule.not_src_ports?.map(portRange));
+  writeField(writer, 105, rule.not_dst_net);
+  writeField(writer, 106, rule.not_dst_ports?.map(portRange));
+  writeField(writer, 107, icmpType(rule.not_icmp));
+  writeField(writer, 108, icmpTypeAndCode(rule.not_icmp));
+  writeField(writer, 109, rule.not_src_ip_set_ids);
+  writeField(writer, 110, rule.not_dst_ip_set_ids);
+  writeField(writer, 112, rule.not_src_named_port_ip_set_ids);
+  writeField(writer, 113, rule.not_dst_named_port_ip_set_ids);
+  writeField(writer, 114, rule.original_src_selector);
+  writeField(writer, 115, rule.original_dst_selector);
+  writeField(writer, 116, rule.original_src_namespace_selector);
+  writeField(writer, 117, rule.original_dst_namespace_selector);
+  writeField(writer, 118, rule.original_not_src_selector);
+  writeField(writer, 119, rule.original_not_dst_selector);
+  writeField(writer, 120, serviceAccount(rule.src_service_account_match));
+  writeField(writer, 121, serviceAccount(rule.dst_service_account_match));
+  writeField(writer, 122, http && { 1: http.methods, 2: paths });
+  writeField(writer, 123, metadata && { 1: mapEntries(metadata.annotations) });
+  writeField(writer, 130, rule.original_dst_service);
+  writeField(writer, 131, rule.original_dst_service_namespace);
+  writeField(writer, 132, rule.original_src_service);
+  writeField(writer, 133, rule.original_src_service_namespace);
+  return writer.finish();
 }
 
 function writeMessage(writer: protobuf.Writer, message: Message): protobuf.Writer {

@@ -1,5 +1,6 @@
 import { base64Url, sha224 } from "@bulrush/base";
 import type { DataplaneRule, PolicyID } from "@bulrush/proto";
+import protobuf from "protobufjs/minimal.js";
 import { encodeRule } from "./encode-rule.ts";
 
 /** Characters of a rule id: 96 bits of a SHA-224. */
@@ -28,7 +29,7 @@ export function identifyRules(seed: string, rules: readonly Omit<DataplaneRule, 
   let hash = sha224(seed);
   const out: DataplaneRule[] = [];
   for (const rule of rules) {
-    hash = sha224(hash, encodeRule(rule));
+    hash = sha224(encodeRule(rule, protobuf.Writer.create().raw(hash)));
     out.push({ ...rule, rule_id: base64Url(hash).slice(0, ID_LENGTH) });
   }
   return out;

@@ -2,7 +2,7 @@ import { compareStrings, sha224 } from "@bulrush/base";
 
 /** Of a host's name, or of an address. */
 export function hashOf(text: string): number {
-  return new DataView(sha224(text).buffer).getUint32(0);
+  return Buffer.from(sha224(text)).readUInt32BE(0);
 }
 
 /**
