@@ -27,7 +27,8 @@ export function serveClientAddress(): void {
 /** Returns the source address that the server at `address` sees. Rejects if it is unreachable. */
 export async function sourceSeenBy(address: string, from: NetNamespace): Promise<string> {
   const script = `exec cat </dev/tcp/${address}/${ECHO_PORT}`;
-  return (await from.run(() => run("bash", ["-c", script], { timeout: 3000 }))).stdout;
+  // A top-level Bash whose standard input is a socket reads ~/.bashrc, which can outlast the timeout.
+  return (await from.run(() => run("bash", ["--norc", "-c", script], { timeout: 3000 }))).stdout;
 }
 
 export interface TestPod {
