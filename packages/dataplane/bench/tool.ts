@@ -3,7 +3,7 @@ import type { Spent } from "./row.ts";
 
 /** Runs one of the system's own tools on a file, and says what it took, its part of the kernel included. */
 export function runTool(command: string): Spent {
-  const { status, stderr } = spawnSync("bash", ["-c", `TIMEFORMAT='%R %U %S'; time ${command}`], {
+  const { status, stderr } = spawnSync("bash", ["--norc", "-c", `TIMEFORMAT='%R %U %S'; time ${command}`], {
     encoding: "utf8",
     maxBuffer: 64 * 2 ** 20,
   });

@@ -45,7 +45,8 @@ const ruleset = (): string => execSync("nft list ruleset", { encoding: "utf8" })
 const podsReachingHost = (): string[] =>
   ["pod1", "pod2"].filter(
     (pod) =>
-      spawnSync("ip", ["netns", "exec", pod, "timeout", "2", "bash", "-c", ": </dev/tcp/192.0.2.1/8080"]).status === 0,
+      spawnSync("ip", ["netns", "exec", pod, "timeout", "2", "bash", "--norc", "-c", ": </dev/tcp/192.0.2.1/8080"])
+        .status === 0,
   );
 const readiness = () => fetch("http://localhost:9099/readiness");
 

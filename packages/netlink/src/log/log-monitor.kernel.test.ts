@@ -97,7 +97,7 @@ kernelTests(import.meta.filename, () => {
   test("what does not fit the buffer is told as lost, and the monitor goes on", async () => {
     const state = watch({ receiveBufferBytes: 4096 });
     // Nobody reads while the event loop stands still: far more than the buffer holds.
-    execFileSync("bash", ["-c", `for i in {1..${FLOOD}}; do echo x > /dev/udp/127.0.0.1/9; done`]);
+    execFileSync("bash", ["--norc", "-c", `for i in {1..${FLOOD}}; do echo x > /dev/udp/127.0.0.1/9; done`]);
     await waitFor(() => state.lost > 0);
     await send("::1", 10);
     await waitFor(() => state.packets.some(({ group }) => group === 2));

@@ -50,7 +50,7 @@ kernelTests(import.meta.filename, () => {
 
   /** Has the machine on the other side send to the address, for which it has to ask where that is. */
   const sendTo = (address: string): void => {
-    const words = ["--net=" + path, "bash", "-c", `echo word > /dev/udp/${address}/9`];
+    const words = ["--net=" + path, "bash", "--norc", "-c", `echo word > /dev/udp/${address}/9`];
     execFileSync("nsenter", words);
   };
   /** What the machine knows of the address. */

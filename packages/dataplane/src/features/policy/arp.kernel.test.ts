@@ -17,7 +17,7 @@ kernelTests(import.meta.filename, () => {
   const neighbour = (address: string): string => lab.run(`ip -n a neigh show ${address}`);
   const ask = (address: string): void => {
     lab.run("ip -n a neigh flush dev eth0");
-    execFileSync("ip", ["netns", "exec", "a", "bash", "-c", `echo x > /dev/udp/${address}/9`]);
+    execFileSync("ip", ["netns", "exec", "a", "bash", "--norc", "-c", `echo x > /dev/udp/${address}/9`]);
   };
 
   before(async () => {
