@@ -23,3 +23,11 @@ test("sha224() hashes text by its UTF-8 bytes, and long input after short", () =
     assert.equal(base64Url(sha224(bytes)), createHash("sha224").update(bytes).digest("base64url"));
   }
 });
+
+test("the browser implementation agrees with node:crypto", async (t) => {
+  const getBuiltinModule = t.mock.method(process, "getBuiltinModule", () => undefined);
+  const browser = await import(new URL("hash.ts?browser", import.meta.url).href);
+  assert.equal(getBuiltinModule.mock.callCount(), 1);
+  for (const data of ["", "grüße", new Uint8Array(200).fill(255)])
+    assert.equal(browser.base64Url(browser.sha224(data)), createHash("sha224").update(data).digest("base64url"));
+});
