@@ -199,6 +199,9 @@ importers:
       '@scure/base':
         specifier: 2.4.0
         version: 2.4.0
+      leven:
+        specifier: 4.1.0
+        version: 4.1.0
 
   packages/calc:
     dependencies:
@@ -282,6 +285,9 @@ importers:
       '@bulrush/selector':
         specifier: workspace:*
         version: link:../selector
+      quick-lru:
+        specifier: 8.0.0
+        version: 8.0.0
 
   packages/ctl:
     dependencies:
@@ -465,6 +471,9 @@ importers:
       '@bulrush/selector':
         specifier: workspace:*
         version: link:../selector
+      '@scure/base':
+        specifier: 2.4.0
+        version: 2.4.0
 
   packages/kube:
     dependencies:
@@ -552,6 +561,9 @@ importers:
       '@bulrush/base':
         specifier: workspace:*
         version: link:../base
+      quick-lru:
+        specifier: 8.0.0
+        version: 8.0.0
 
   packages/service:
     dependencies:
@@ -2316,6 +2328,10 @@ packages:
   koffi@3.3.4:
     resolution: {integrity: sha512-31Vr+LM+w1dEsNcOJtJWvYyUTjVc/SWOxNDZJxfhsBC6qZ5YVn98n5x1oBbDq5skxCbWD4SByJpNmq63fvg9Aw==}
 
+  leven@4.1.0:
+    resolution: {integrity: sha512-KZ9W9nWDT7rF7Dazg8xyLHGLrmpgq2nVNFUckhqdW3szVP6YhCpp/RAnpmVExA9JvrMynjwSLVrEj3AepHR6ew==}
+    engines: {node: ^12.20.0 || ^14.13.1 || >=16.0.0}
+
   light-my-request@6.8.1:
     resolution: {integrity: sha512-20biUK0HAIPG9BZOK3/4s8uVAkAoi1+qW55lciHZCR0puTWipBgyMPEUjqXDWLjsZeqfO6DGsuwW5eyfsTGtyg==}
 
@@ -2518,6 +2534,10 @@ packages:
 
   quick-format-unescaped@4.0.4:
     resolution: {integrity: sha512-tYC1Q1hgyRuHgloV/YXs2w15unPVh8qfu/qCTfhTYamaw7fyhumKa2yGpdSo87vY32rIclj+4fWYQXUMs9EHvg==}
+
+  quick-lru@8.0.0:
+    resolution: {integrity: sha512-wuV1TowawrTfnwGvYbjYE1vwKAO0yO0rcEgHz0y9/Lz+v79WqQtRLLpLYYCZJY/tacCb9zVDMDJCJ04DKVZgfg==}
+    engines: {node: '>=22'}
 
   real-require@1.0.0:
     resolution: {integrity: sha512-P4nbQYQfePJxRSmY+v/KINxVucm4NF3p3s7pJveMTtom52FR4YGltUQLB8idDXwDDWW+eYrWDFbuzUnjoWHF7g==}
@@ -4082,6 +4102,8 @@ snapshots:
       '@koromix/koffi-win32-ia32': 3.3.4
       '@koromix/koffi-win32-x64': 3.3.4
 
+  leven@4.1.0: {}
+
   light-my-request@6.8.1:
     dependencies:
       '@fastify/deepmerge': 3.2.4
@@ -4374,6 +4396,8 @@ snapshots:
   pure-rand@8.4.2: {}
 
   quick-format-unescaped@4.0.4: {}
+
+  quick-lru@8.0.0: {}
 
   real-require@1.0.0: {}
 

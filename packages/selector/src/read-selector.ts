@@ -1,4 +1,4 @@
-import { RecentCache } from "@bulrush/base";
+import QuickLRU from "quick-lru";
 import { AUTHORED_BOUNDS, DEFAULT_BOUNDS, type SelectorBounds } from "./parser.ts";
 import { type SelectorResult, tryParseSelector } from "./selector.ts";
 
@@ -12,7 +12,7 @@ interface Entry {
   readonly isAuthored: boolean;
 }
 
-const recent = new RecentCache<Entry>(GENERATION_SIZE);
+const recent = new QuickLRU<string, Entry>({ maxSize: GENERATION_SIZE });
 
 /**
  * {@link tryParseSelector} that remembers the texts it read lately. For validation and translation, which read the

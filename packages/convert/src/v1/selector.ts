@@ -1,4 +1,4 @@
-import { RecentCache } from "@bulrush/base";
+import QuickLRU from "quick-lru";
 import {
   type EntityRule,
   NAMESPACE_LABEL,
@@ -68,7 +68,7 @@ const IN_NAMESPACE = hasLabel(NAMESPACE_LABEL);
 const IN_NO_NAMESPACE = notNode(IN_NAMESPACE);
 
 /** Many policies let in the same few namespaces. */
-const namespaceSelectors = new RecentCache<string>(1024);
+const namespaceSelectors = new QuickLRU<string, string>({ maxSize: 1024 });
 
 /** A namespace selector of a rule, over the labels that the graph knows. */
 function ruleNamespaceSelector(text: string): string {

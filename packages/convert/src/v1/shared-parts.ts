@@ -1,4 +1,4 @@
-import { RecentCache } from "@bulrush/base";
+import QuickLRU from "quick-lru";
 
 type Texts = Readonly<Record<string, string>>;
 
@@ -11,9 +11,9 @@ const GENERATION_SIZE = 4096;
  * it, 0.8 KB with it.) What is given out is shared: nobody may change it.
  */
 export class SharedParts {
-  readonly #texts = new RecentCache<string>(GENERATION_SIZE);
-  readonly #plain = new RecentCache<object>(GENERATION_SIZE);
-  readonly #maps = new RecentCache<ReadonlyMap<string, string>>(GENERATION_SIZE);
+  readonly #texts = new QuickLRU<string, string>({ maxSize: GENERATION_SIZE });
+  readonly #plain = new QuickLRU<string, object>({ maxSize: GENERATION_SIZE });
+  readonly #maps = new QuickLRU<string, ReadonlyMap<string, string>>({ maxSize: GENERATION_SIZE });
   /** Of the last call of `map`: in a list the pods of one template stand side by side. */
   #last: { readonly object: Texts; readonly extra: string; readonly made: ReadonlyMap<string, string> } | undefined;
 
