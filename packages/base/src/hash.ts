@@ -21,5 +21,5 @@ export function sha224(data: Uint8Array | string): Uint8Array {
 
 /** Encodes bytes as unpadded base64url (RFC 4648, section 5). */
 export function base64Url(bytes: Uint8Array): string {
-  return nodeCrypto ? Buffer.from(bytes).toString("base64url") : base64urlnopad.encode(bytes);
+  return nodeCrypto && Buffer.isBuffer(bytes) ? bytes.toString("base64url") : base64urlnopad.encode(bytes);
 }

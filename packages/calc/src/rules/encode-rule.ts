@@ -12,7 +12,7 @@ type Value = number | string | Message | undefined;
 const VARINT = 0;
 const LENGTH_DELIMITED = 2;
 
-/** Appends a rule as Felix's `Rule` message (felixbackend.proto) and returns all of the writer's bytes. */
+/** Appends a rule as Felix's `Rule` message (felixbackend.proto) and returns a view of the writer's bytes. */
 export function encodeRule(
   rule: Omit<DataplaneRule, "rule_id">,
   writer: protobuf.Writer = protobuf.Writer.create(),
@@ -58,7 +58,7 @@ export function encodeRule(
   writeField(writer, 131, rule.original_dst_service_namespace);
   writeField(writer, 132, rule.original_src_service);
   writeField(writer, 133, rule.original_src_service_namespace);
-  return writer.finish();
+  return writer.finish(true);
 }
 
 function writeMessage(writer: protobuf.Writer, message: Message): protobuf.Writer {

@@ -6,6 +6,9 @@ import { encodeRule } from "./encode-rule.ts";
 /** Characters of a rule id: 96 bits of a SHA-224. */
 const ID_LENGTH = 16;
 
+/** Shared by all rules, so that encoding a rule does not allocate and grow a new buffer. */
+const writer = protobuf.Writer.create();
+
 /**
  * What the chain of a policy's rules starts from. For a global policy the reference system's seed; the other kinds add
  * their kind and namespace, so that policies of one name do not share ids.
@@ -29,7 +32,7 @@ export function identifyRules(seed: string, rules: readonly Omit<DataplaneRule, 
   let hash = sha224(seed);
   const out: DataplaneRule[] = [];
   for (const rule of rules) {
-    hash = sha224(encodeRule(rule, protobuf.Writer.create().raw(hash)));
+    hash = sha224(encodeRule(rule, writer.reset().raw(hash)));
     out.push({ ...rule, rule_id: base64Url(hash).slice(0, ID_LENGTH) });
   }
   return out;
